@@ -87,6 +87,16 @@ export function drawScenario(seed: number): Scenario {
   };
 }
 
+/**
+ * True if clients may write faster than a link carries entries: batches hold one or two, and few are in flight. A
+ * quorum slows its clients down, but a pending node does not. It is rightly not admitted until they slow down.
+ */
+export function clientsOutrunLinks(scenario: Scenario): boolean {
+  const { network, batchBytesMax, batchesInFlightMax, clientCount, thinkMs, writeMs } = scenario;
+  const roundTripMs = 2 * (network.delayMs + network.jitterMs) + writeMs;
+  return batchBytesMax <= 600 && clientCount / thinkMs >= batchesInFlightMax / roundTripMs;
+}
+
 function drawNetwork(random: Random): NetworkSettings {
   return {
     delayMs: random.pick([0.2, 1, 20]),

@@ -28,6 +28,9 @@ test("equal seeds make equal runs, to the last event", () => {
 
 test.each([
   [16_671, "a cold start that one endpoint calls confirmed, and the chain takes back"],
+  [17_171, "a host that drops the disk of a clone that a committed cold start names"],
+  [20_255, "a node that registers again while its removal is not settled"],
+  [22_376, "clients that write faster than the link to a pending node carries"],
   [700_442, "a removal that is not confirmed, and a restarted member with a longer log"],
   [800_039, "a cold start whose greatest log is of a member that the contract does not list"],
   [800_188, "a node that waits, bound to the leader's term under another boot"],

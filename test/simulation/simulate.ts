@@ -20,7 +20,7 @@ import {
   isNeeded,
   isWell,
 } from "./oracle/wellness.ts";
-import { type Scenario, slowBlockMs } from "./scenario.ts";
+import { clientsOutrunLinks, type Scenario, slowBlockMs } from "./scenario.ts";
 import { blankDisk } from "./world/disk.ts";
 import { endProcess, startProcess } from "./world/machines.ts";
 import { makeRoomFor, reviewHosts } from "./world/operators.ts";
@@ -148,6 +148,10 @@ function recover(world: World): boolean {
   );
   if (runUntil(world, queue.nowMs() + patienceMs, steadyFor(world))) return true;
   if (isAtALoss(world)) return false;
+  if (clientsOutrunLinks(scenario) && !world.calm.clientsSlowed) {
+    world.calm.clientsSlowed = true;
+    return recover(world);
+  }
   throw new Violation("the cluster recovers", describeState(world));
 }
 

@@ -36,7 +36,7 @@ export type Submit<Input, Output> = (call: {
 export type ClientOptions<Input, Output> = {
   /** The sites that it may call; never empty. */
   readonly sites: () => readonly number[];
-  readonly thinkMs: number;
+  readonly thinkMs: () => number;
   readonly patienceMs: number;
   readonly random: Random;
   /** @param call the number of the call, from 1 */
@@ -77,7 +77,7 @@ export function createClient<Input, Output>(
   let stopped = false;
   let calls = 0;
   const thenAfter = (thinks: number, run: () => void) =>
-    after(thinks * thinkMs * random.float(), run);
+    after(thinks * thinkMs() * random.float(), run);
 
   function next(): void {
     current = null;

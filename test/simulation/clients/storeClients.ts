@@ -190,7 +190,7 @@ function createLeasing(world: World, leases: Lease[], moment: () => number): Cli
   return createClient<LeaseCall, Ttl>({
     ...surroundingsOf(world),
     // Renews the lease before it expires, unless nobody answers.
-    thinkMs: ttl * 300,
+    thinkMs: () => ttl * 300,
     random,
     moment,
     draw(call): Wanted<LeaseCall> {

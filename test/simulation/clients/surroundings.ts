@@ -11,11 +11,11 @@ type Surroundings = Pick<
 >;
 
 export function surroundingsOf(world: World): Surroundings {
-  const { scenario, queue } = world;
+  const { scenario, queue, calm } = world;
   const first = new Map<string, string>();
   return {
     sites: () => sitesToAsk(world),
-    thinkMs: scenario.thinkMs,
+    thinkMs: () => scenario.thinkMs * (calm.clientsSlowed ? 4 : 1),
     patienceMs: scenario.heartbeatMs * 20,
     after: queue.after,
     told(key, answer) {

@@ -2,7 +2,7 @@
 import type { Input } from "../../../node/src/consensus/input.ts";
 import type { Replica, Step } from "../../../node/src/consensus/state/replica.ts";
 import type { Process, Watch } from "../process/process.ts";
-import { type Host, isAstray } from "../world/host.ts";
+import { type Host, isAstray, noteColdStart } from "../world/host.ts";
 import type { World } from "../world/world.ts";
 import { describeAck, describeEffect, describeInput } from "./describe.ts";
 
@@ -15,13 +15,29 @@ export function telling(world: World, host: Host): Watch {
     ...oracle,
     stepped(process, before, input, taken) {
       if (trace.recording) tell(world, lastAck, { process, before, input, taken });
-      if (isReal(process, taken.replica)) oracle.stepped(process, before, input, taken);
-      else oracle.learned(taken);
+      if (!isReal(process, taken.replica)) return oracle.learned(taken);
+      const committedTo = oracle.committedTo();
+      oracle.stepped(process, before, input, taken);
+      if (oracle.committedTo() > committedTo) noteColdStarts(world, taken, committedTo);
     },
     applied: (process, ...what) => isReal(process) && oracle.applied(process, ...what),
     captured: (process, ...what) => isReal(process) && oracle.captured(process, ...what),
     hashed: (process, ...what) => isReal(process) && oracle.hashed(process, ...what),
   };
+}
+
+/** Tells the hosts of the cold starts that this step is the first to commit. */
+function noteColdStarts({ hosts, processOf }: World, { effects }: Step, afterIndex: number): void {
+  const entries = effects.flatMap((effect) => (effect.kind === "commit" ? effect.entries : []));
+  for (const entry of entries) {
+    const { index, body } = entry;
+    if (index <= afterIndex || body.kind !== "term-start" || !body.cold) continue;
+    for (const { bootKey } of body.roster.members) {
+      const named = processOf.get(bootKey);
+      const host = named && hosts[named.site];
+      if (named && host) noteColdStart(host, named, entry);
+    }
+  }
 }
 
 function tell(

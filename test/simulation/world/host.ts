@@ -6,6 +6,7 @@
  * copied). Too few members are tainted at a time to stage a cold start (`taint.ts`). Faults that would taint more get
  * the right disk instead.
  */
+import type { Entry } from "../../../node/src/consensus/state/entry.ts";
 import { type Hash, type MemberId, noHash } from "../../../node/src/consensus/state/ids.ts";
 import type { Replica } from "../../../node/src/consensus/state/replica.ts";
 import type { Random } from "../../../scripts/lib/random.ts";
@@ -95,6 +96,16 @@ export function reviewRightDisk(host: Host): void {
     host.rightDisk = disk;
     host.rightSinceIndex = namedAt;
   }
+}
+
+/**
+ * A cold start counts the acks of the boots that it names before they are normal. So their disks are the right ones from
+ * the moment that it is committed, even if they end before they learn of that.
+ */
+export function noteColdStart(host: Host, { disk }: Process, { index, hash }: Entry): void {
+  if (index <= host.rightSinceIndex || hashAt(disk, index) !== hash) return;
+  host.rightDisk = disk;
+  host.rightSinceIndex = index;
 }
 
 /**

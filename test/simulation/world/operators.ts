@@ -10,7 +10,7 @@ import { letterAt, siteOf } from "../names.ts";
 import { isRefused } from "../process/attestation.ts";
 import { blankDisk } from "./disk.ts";
 import { type Host, isAstray } from "./host.ts";
-import { endAll, endProcess, startProcess } from "./machines.ts";
+import { endAll, endProcess, forgetFormerDisks, startProcess } from "./machines.ts";
 import type { World } from "./world.ts";
 
 export function join(world: World, host: Host, disk: "kept" | "lost"): void {
@@ -48,7 +48,10 @@ export function lose(world: World, host: Host): void {
 /** To be called at regular intervals. */
 export function reviewHosts(world: World): void {
   for (const host of world.hosts) {
-    if (world.calm.now) emptyDisks(world, host);
+    if (world.calm.now) {
+      emptyDisks(world, host);
+      forgetFormerDisks(world, host);
+    }
     if (host.purpose !== "serving" && host.purpose !== "leaving") continue;
     const waits = waitsUnderDeadBoot(world, host);
     if (!waits && (isListed(world, host) || isInPlay(world, host))) continue;

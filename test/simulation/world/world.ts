@@ -39,8 +39,8 @@ export type World = {
   readonly random: Random;
   readonly nameOf: (key: BootKey) => string;
   readonly tally: Tally;
-  /** `now` is set once all faults are over and repaired. */
-  readonly calm: { now: boolean };
+  /** `now` is set once all faults are over and repaired. For `clientsSlowed`, see `clientsOutrunLinks`. */
+  readonly calm: { now: boolean; clientsSlowed: boolean };
 };
 
 /** What happened to the cluster, counted as blocks are mined. */
@@ -72,7 +72,7 @@ export function createWorld(
     routes: new Map(),
     random,
     nameOf: (key) => processOf.get(key)?.name ?? key.slice(0, 8),
-    calm: { now: false },
+    calm: { now: false, clientsSlowed: false },
     tally: { coldStarts: 0, admitted: 0, removed: 0, anchored: 0 },
     network: createNetwork({
       settings: scenario.network,
