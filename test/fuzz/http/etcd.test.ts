@@ -16,7 +16,7 @@ import { loneStore } from "../../support/loneStore.ts";
 import { harm, harms } from "../support/harm.ts";
 import { runs } from "../support/runs.ts";
 import { framed, messageOf } from "./messages.ts";
-import { startTarget } from "./target.ts";
+import { inTime, startTarget } from "./target.ts";
 
 let target: Awaited<ReturnType<typeof startTarget>>;
 let session: ClientHttp2Session;
@@ -79,10 +79,7 @@ async function expectService(): Promise<void> {
   expect(target.logged()).toEqual([]);
   const url = `http://127.0.0.1:${target.port}/v3/kv/range`;
   const ask = () => fetch(url, { method: "POST", body: JSON.stringify({ key: "YQ==" }) });
-  let { status } = await ask();
-  // The server shares this thread, and allows requests 200 ms. So when the thread was busy, they come too late.
-  while (status === 408) ({ status } = await ask());
-  expect(status).toBe(200);
+  expect((await inTime(ask)).status).toBe(200);
 }
 
 test("whatever comes over gRPC has an answer of a known kind, and the node serves on", async () => {
@@ -116,7 +113,7 @@ test("whatever comes as JSON is answered in JSON", async () => {
   await fc.assert(
     fc.asyncProperty(fc.constantFrom(...paths), bodies, async (path, body) => {
       const url = `http://127.0.0.1:${target.port}/v3/${path}`;
-      const response = await fetch(url, { method: "POST", body });
+      const response = await inTime(() => fetch(url, { method: "POST", body }));
       const answer = (await response.json()) as { error?: string };
       expect(answer.error ?? "").not.toContain("internal error");
     }),

@@ -7,7 +7,7 @@ import { literal } from "../../../node/src/http/http2/hpack.ts";
 import { loneStore } from "../../support/loneStore.ts";
 import { harm, harms } from "../support/harm.ts";
 import { runs } from "../support/runs.ts";
-import { startTarget } from "./target.ts";
+import { inTime, startTarget } from "./target.ts";
 
 let target: Awaited<ReturnType<typeof startTarget>>;
 
@@ -65,10 +65,12 @@ test("whatever frames come, the node serves on, and says nothing in its log", as
     fc.asyncProperty(fc.array(spoken, { minLength: 1, maxLength: 20 }), async (all) => {
       await Promise.all(all.map(say));
       expect(target.logged()).toEqual([]);
-      const response = await fetch(`http://127.0.0.1:${target.port}/v3/kv/range`, {
-        method: "POST",
-        body: JSON.stringify({ key: "YQ==" }),
-      });
+      const response = await inTime(() =>
+        fetch(`http://127.0.0.1:${target.port}/v3/kv/range`, {
+          method: "POST",
+          body: JSON.stringify({ key: "YQ==" }),
+        }),
+      );
       expect(response.status).toBe(200);
     }),
     runs(200),

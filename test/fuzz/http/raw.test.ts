@@ -5,7 +5,7 @@ import { runs } from "../support/runs.ts";
 import { expectDocumented, readAnswers } from "./answers.ts";
 import { converse } from "./client.ts";
 import { bytesOf, requests } from "./requests.ts";
-import { startTarget } from "./target.ts";
+import { inTime, startTarget } from "./target.ts";
 
 let target: Awaited<ReturnType<typeof startTarget>>;
 
@@ -141,7 +141,7 @@ test("whatever bytes come, the server answers in HTTP or hangs up, and serves on
         readAnswers(bytes).forEach(expectDocumented);
       }
       expect(target.logged()).toEqual([]);
-      const status = await fetch(`http://127.0.0.1:${target.port}/status`);
+      const status = await inTime(() => fetch(`http://127.0.0.1:${target.port}/status`));
       expect(status.status).toBe(200);
     }),
     runs(30),
@@ -186,7 +186,10 @@ test.each([
   ["a chunk's bare line feed", `${head}transfer-encoding: chunked\r\n\r\n0\n\n${hidden}`],
 ])("a request framed by %s hides no second one", async (_case, text) => {
   const before = target.applied().length;
-  const answers = readAnswers(await converse(target.port, [latin1(text)]));
+  const { answers } = await inTime(async () => {
+    const all = readAnswers(await converse(target.port, [latin1(text)]));
+    return all[0] && { status: all[0].status, answers: all };
+  });
   expect(target.applied().length).toBe(before);
   expect(answers.map(({ status }) => status)).toEqual([400]);
   answers.forEach(expectDocumented);

@@ -6,7 +6,7 @@ import { runs } from "../support/runs.ts";
 import { type Answer, expectDocumented, readAnswers } from "./answers.ts";
 import { converse } from "./client.ts";
 import { bytesOf, increments, type Request, requests, routes } from "./requests.ts";
-import { startTarget } from "./target.ts";
+import { inTime, startTarget } from "./target.ts";
 
 let target: Awaited<ReturnType<typeof startTarget>>;
 
@@ -22,7 +22,7 @@ async function answersTo(asked: readonly Request[]): Promise<readonly Answer[]> 
 }
 
 test("the requests tried here go to every route there is", async () => {
-  const list = await fetch(`http://127.0.0.1:${target.port}/`);
+  const list = await inTime(() => fetch(`http://127.0.0.1:${target.port}/`));
   const { endpoints } = (await list.json()) as { endpoints: { method: string; path: string }[] };
   const tried = routes.map(({ method, path }) => `${method} ${path}`);
   expect(endpoints.map(({ method, path }) => `${method} ${path}`)).toEqual(tried);
@@ -50,8 +50,8 @@ test("every request gets a documented answer, and nothing but increments moves t
       const acknowledged = heard.flat().filter(({ body }) => body.startsWith('{"value":'));
       expect(applied.length).toBeLessThanOrEqual(possible);
       expect(acknowledged.length).toBeLessThanOrEqual(applied.length + countersRead(asked));
-      const [status] = await answersTo([]);
-      expect(status?.status).toBe(200);
+      const { status } = await inTime(async () => (await answersTo([]))[0]);
+      expect(status).toBe(200);
     }),
     runs(80),
   );

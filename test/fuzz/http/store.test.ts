@@ -21,7 +21,7 @@ import { loneStore } from "../../support/loneStore.ts";
 import { change, changes, harm, harms } from "../support/harm.ts";
 import { runs } from "../support/runs.ts";
 import { framed, messageOf } from "./messages.ts";
-import { startTarget } from "./target.ts";
+import { inTime, startTarget } from "./target.ts";
 
 let target: Awaited<ReturnType<typeof startTarget>>;
 beforeAll(async () => {
@@ -34,7 +34,7 @@ const urlOf = (path: string) => `http://127.0.0.1:${target.port}/v3/${path}`;
 async function put(key: string, value = ""): Promise<void> {
   const request = create(putRequest, { key: bytesOf(key), value: bytesOf(value) });
   const body = JSON.stringify(toJson(putRequest, request));
-  const response = await fetch(urlOf("kv/put"), { method: "POST", body });
+  const response = await inTime(() => fetch(urlOf("kv/put"), { method: "POST", body }));
   expect([response.status, await response.json()]).toEqual([200, expect.anything()]);
 }
 
@@ -42,6 +42,7 @@ async function put(key: string, value = ""): Promise<void> {
 const refusals = [400, 401, 403, 404, 408, 409, 429, 501, 503];
 /** Calls that continue, or wait for others, are cancelled after this time. */
 const hearingMs = 100;
+const stillOpen = { status: 0, text: "" };
 
 const asked = fc
   .constantFrom(...Object.entries(paths))
@@ -55,12 +56,14 @@ const asked = fc
 test("a message that is nearly right is answered, or refused in etcd's words, at every path", async () => {
   await fc.assert(
     fc.asyncProperty(asked, async ({ path, body }) => {
-      const signal = AbortSignal.timeout(hearingMs);
-      const options = { method: "POST", body: JSON.stringify(body) ?? "", signal };
-      const answer = await fetch(urlOf(path), options)
-        .then(async (response) => ({ status: response.status, text: await response.text() }))
-        .catch((error: unknown) => (signal.aborted ? null : Promise.reject(error)));
-      if (answer === null || answer.status === 200) return;
+      const answer = await inTime(() => {
+        const signal = AbortSignal.timeout(hearingMs);
+        const options = { method: "POST", body: JSON.stringify(body) ?? "", signal };
+        return fetch(urlOf(path), options)
+          .then(async (response) => ({ status: response.status, text: await response.text() }))
+          .catch((error: unknown) => (signal.aborted ? stillOpen : Promise.reject(error)));
+      });
+      if (answer === stillOpen || answer.status === 200) return;
       const refusal = JSON.parse(answer.text) as { readonly code?: number };
       // Where etcd has no specific code, it also returns 500: for a lost lock, or an election without a winner.
       const isNamed = answer.status === 500 && refusal.code === 2;

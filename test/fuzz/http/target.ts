@@ -8,6 +8,8 @@ import { type Asked, fixture } from "../../node/http/fixture.ts";
 /** Short limits, so that unfinished requests end soon. */
 const limits = { ...httpLimits, headersMs: 150, requestMs: 200, keepAliveMs: 200, checkMs: 25 };
 
+const triesMax = 5;
+
 export async function startTarget(tls: ServerTls | null = null, overrides: Partial<Service> = {}) {
   const parts = fixture(overrides);
   const place = { host: "127.0.0.1", port: 0, tls };
@@ -20,6 +22,22 @@ export async function startTarget(tls: ServerTls | null = null, overrides: Parti
     logged: (): readonly string[] => parts.logged,
     close: server.close,
   };
+}
+
+/**
+ * For well-formed requests. The server shares the test's thread, so when that is held up, the server takes any request
+ * for a late one: it answers 408, or closes the connection as idle. Such a request is sent again.
+ */
+export async function inTime<Answer extends { readonly status: number }>(
+  ask: () => Promise<Answer | undefined>,
+): Promise<Answer> {
+  for (let tries = 1; tries < triesMax; tries += 1) {
+    const answer = await ask().catch(() => undefined);
+    if (answer !== undefined && answer.status !== 408) return answer;
+  }
+  const answer = await ask();
+  if (answer === undefined) throw new Error(`no answer in ${triesMax} tries`);
+  return answer;
 }
 
 function amountIn([call, request]: Asked): readonly number[] {

@@ -9,7 +9,7 @@ import { get } from "../../../scripts/lib/get.ts";
 import { runs } from "../support/runs.ts";
 import { expectDocumented, readAnswers } from "./answers.ts";
 import { converse } from "./client.ts";
-import { startTarget } from "./target.ts";
+import { inTime, startTarget } from "./target.ts";
 
 let target: Awaited<ReturnType<typeof startTarget>>;
 /** A TLS client's first message. */
@@ -61,7 +61,7 @@ test("whatever bytes come, the server speaks TLS, says that it does, or hangs up
         else readAnswers(bytes).forEach(expectDocumented);
       }
       expect(target.logged()).toEqual([]);
-      const status = await get(`https://127.0.0.1:${target.port}/status`, 10_000);
+      const status = await inTime(() => get(`https://127.0.0.1:${target.port}/status`, 10_000));
       expect(status.status).toBe(200);
     }),
     runs(60),
