@@ -39,9 +39,9 @@ export class RefusedError extends CallError {
   readonly code: string;
   readonly problem: Problem;
 
-  constructor(problem: Problem, of: Pick<CallError, "outcome" | "idempotencyKey">) {
+  constructor(problem: Problem, call: Pick<CallError, "outcome" | "idempotencyKey">) {
     const { code, title, detail = title } = problem;
-    super(detail === code ? code : `${code}: ${detail}`, of);
+    super(detail === code ? code : `${code}: ${detail}`, call);
     this.status = problem.status;
     this.code = code;
     this.problem = problem;

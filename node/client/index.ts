@@ -3,7 +3,15 @@
  *
  * It calls any member that answers, and ensures that a command takes effect only once, however often it is sent.
  */
-import type { CallsOf, Declared, ResultOf, RoutesOf, RowOf, SentWith, WatchedOf } from "./asked.ts";
+import type {
+  CallsOf,
+  Declared,
+  ResultOf,
+  RoutesOf,
+  RowOf,
+  SentWith,
+  WatchedOf,
+} from "./callTypes.ts";
 import { createDiscovery } from "./discovery.ts";
 import type { KeyCheck } from "./keys.ts";
 import { createMembers } from "./members.ts";
@@ -75,7 +83,7 @@ type TermsOf<Route extends string> = Terms &
  */
 export function createClient(options: ClientOptions): Cluster {
   const { token, oblivious = false, timeoutMs = 30_000 } = options;
-  const { fetch = (...asked) => globalThis.fetch(...asked) } = options;
+  const { fetch = (...args) => globalThis.fetch(...args) } = options;
   const nowMs = () => performance.now();
   const tokenNow = typeof token === "function" ? token : () => token;
   const check = typeof oblivious === "object" ? oblivious.check : null;

@@ -108,8 +108,8 @@ async function trueKeys(
   relay: string,
   signal: AbortSignal,
 ): Promise<readonly KeyStatement[]> {
-  const said = await ask(fetch, relay, signal);
-  const others = said.keys.filter(({ member }) => member !== said.relay);
+  const answer = await ask(fetch, relay, signal);
+  const others = answer.keys.filter(({ member }) => member !== answer.relay);
   if (check !== null) {
     const checked = await Promise.allSettled(others.map(async (key) => check(key, relay)));
     const passing = others.filter((_, at) => checked[at]?.status === "fulfilled");
@@ -129,11 +129,12 @@ async function trueKeys(
         member !== seen?.relay &&
         seen?.keys.some(
           // The relay may have pretended to be another member.
-          (its) => its.member === member && its.config === config && !isAt(its.endpoint, relay),
+          (known) =>
+            known.member === member && known.config === config && !isAt(known.endpoint, relay),
         ),
     );
     if (seen === null) continue;
-    const isConfirmed = seen.relay !== said.relay && alike.length > 0;
+    const isConfirmed = seen.relay !== answer.relay && alike.length > 0;
     // With another URL, the relay's host could pretend to be another member, and answer the call itself.
     const isListed = seen.keys.some(({ endpoint }) => isAt(endpoint, relay));
     if (isConfirmed && isListed) return alike;

@@ -114,8 +114,8 @@ export async function ask<Result>(
  */
 function refusal(problem: Problem, before: Pick<CallError, "outcome" | "idempotencyKey">) {
   const { status, code } = problem;
-  const isByDoor = status === 401 || status === 403 || /^(request|http)\./.test(code);
-  return new RefusedError(problem, isByDoor ? before : { ...before, outcome: "definite" });
+  const isBeforeService = status === 401 || status === 403 || /^(request|http)\./.test(code);
+  return new RefusedError(problem, isBeforeService ? before : { ...before, outcome: "definite" });
 }
 
 type Asker = Omit<Connection, "token"> & {

@@ -31,8 +31,8 @@ export async function* watch<Row>(
   const rows = new Map<string, Row>();
   let seen: Readonly<Record<string, string>> = {};
   for (let isFirst = true; ; ) {
-    const asked = { ...request, headers: { ...headers, accept: "text/event-stream", ...seen } };
-    const { body, member } = await ask(connection, asked, terms, open);
+    const init = { ...request, headers: { ...headers, accept: "text/event-stream", ...seen } };
+    const { body, member } = await ask(connection, init, terms, open);
     for await (const event of eventsIn(body, silenceMs)) {
       const changes = changesBy(event, rows);
       for (const { id, row } of changes) {

@@ -66,10 +66,8 @@ function expectOwn(message: string, { host, origin }: URL, contract: string): vo
     message.startsWith(`${host} wants you to sign in with your Ethereum account:\n`) &&
     message.includes(`\nURI: ${origin}\n`);
   if (!isOwn) {
-    const [told = ""] = /(?<=^URI: ).*$/m.exec(message) ?? [];
-    throw new Error(
-      `this node calls itself ${JSON.stringify(told)}, not ${origin}: ask it by that`,
-    );
+    const [uri = ""] = /(?<=^URI: ).*$/m.exec(message) ?? [];
+    throw new Error(`this node calls itself ${JSON.stringify(uri)}, not ${origin}: ask it by that`);
   }
   if (!message.toLowerCase().includes(contract)) {
     throw new Error(`${origin} belongs to another cluster than that of ${contract}`);

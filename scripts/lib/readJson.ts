@@ -18,11 +18,14 @@ export function readJson<Value>(text: string, schema: z.ZodType<Value>): Reading
   const parsed = schema.safeParse(content);
   if (parsed.success) return { ok: true, value: parsed.data };
   const { issues } = parsed.error;
-  const told = issues
+  const problems = issues
     .slice(0, issuesTold)
     .map(({ path, message }) =>
       [...(path.length === 0 ? [] : [path.join(".")]), message].join(": "),
     );
-  const more = issues.length - told.length;
-  return { ok: false, problem: [...told, ...(more > 0 ? [`and ${more} more`] : [])].join("; ") };
+  const more = issues.length - problems.length;
+  return {
+    ok: false,
+    problem: [...problems, ...(more > 0 ? [`and ${more} more`] : [])].join("; "),
+  };
 }

@@ -25,7 +25,7 @@ export type Breakable = {
   /** Breaks the links, RPC endpoints and clocks of nodes. */
   pull(request: LeverRequest): Promise<void>;
   /** Undoes everything that `pull` did. */
-  letGo(): Promise<void>;
+  releaseLevers(): Promise<void>;
   /** The leader itself calls the contract. */
   handOver(leader: number, successor: number): Promise<void>;
 };

@@ -11,9 +11,9 @@ export function readNodeLog(node: string, text: string): NodeReports {
   const elections: Election[] = [];
   const endings: Ending[] = [];
   for (const line of text.split("\n")) {
-    const said = parse(line);
-    if (said === null) continue;
-    const { event, pid, term, exitCode, why } = said;
+    const entry = parse(line);
+    if (entry === null) continue;
+    const { event, pid, term, exitCode, why } = entry;
     if (event === "became-leader") elections.push({ node, boot: String(pid), term: Number(term) });
     if (typeof exitCode === "number") endings.push({ node, exitCode, why: String(why) });
   }

@@ -176,7 +176,7 @@ test("it tells a member that is cut off from a cluster without a leader", async 
   // Both directions between it and each of the others.
   await expect.poll(() => cutOff.count(), patience).toBe(4);
   expect(await page.locator(".ring .cut").count()).toBe(2);
-  await levers.levers.letGo();
+  await levers.levers.releaseLevers();
   await expect.poll(() => headline(page).textContent(), patience).toMatch(/leads/);
   await expect.poll(() => channels.getByRole("cell", { name: / ms$/ }).count(), patience).toBe(6);
 });

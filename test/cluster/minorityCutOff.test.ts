@@ -65,7 +65,7 @@ test.for([
   const seconds = ((performance.now() - cutMs) / 1_000).toFixed(1);
   const mandates = (await mandateAt(rest)) - before;
   console.info(`it ${cut.how}: served after ${seconds} s, by mandate ${mandates} since`);
-  await levers.levers.letGo();
+  await levers.levers.releaseLevers();
   expect(served).toEqual(rest.map(() => true));
   expect(mandates).toBeLessThanOrEqual(mandatesMax);
 });

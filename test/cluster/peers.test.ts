@@ -32,6 +32,6 @@ test("a member that is cut off shows as not connected, with the age of its last 
   await expect.poll(channels, patience).toMatchObject([up, up]);
   await levers.levers.pull({ kind: "partition", numbers: [3], oneWay: false });
   await expect.poll(channels, patience).toMatchObject([up, gone]);
-  await levers.levers.letGo();
+  await levers.levers.releaseLevers();
   await expect.poll(channels, patience).toMatchObject([up, up]);
 });

@@ -42,7 +42,7 @@ test("a node parted from the others is alone in not serving, and is asked all th
   await subject.cluster.pull({ kind: "partition", numbers: [2], oneWay: false });
   await expect.poll(serving, slow).toEqual([true, false, true]);
   expect((await fetch(`${subject.nodes[1]?.url}/status`)).ok).toBe(true);
-  await subject.cluster.letGo();
+  await subject.cluster.releaseLevers();
   await allServe();
 });
 
@@ -92,7 +92,7 @@ test("a node's wall clock is off by what it is told", async () => {
   await subject.cluster.nodes.kill(1);
   await subject.cluster.nodes.start(1);
   await expect.poll(() => lastStartMs("node1"), slow).toBeGreaterThan(Date.now() + hourMs / 2);
-  await subject.cluster.letGo();
+  await subject.cluster.releaseLevers();
   await allServe();
 });
 
@@ -110,7 +110,7 @@ test("a node whose endpoint is away knows the chain as of before, and no other d
   await subject.cluster.pull({ kind: "rpc", numbers: [1], behaviour: "away" });
   await expect.poll(() => chainAgeMs(0), slow).toBeGreaterThan(tooOldMs);
   expect(await chainAgeMs(1)).toBeLessThan(tooOldMs);
-  await subject.cluster.letGo();
+  await subject.cluster.releaseLevers();
   await expect.poll(() => chainAgeMs(0), slow).toBeLessThan(tooOldMs);
 });
 

@@ -169,9 +169,9 @@ export async function openChain(options: ChainOptions): Promise<ClusterChain> {
 function counted({ name, call }: Endpoint, count: Count): Endpoint {
   return {
     name,
-    call(method, ...asked) {
+    call(method, ...args) {
       count("rpc_requests_total", { method });
-      return call(method, ...asked);
+      return call(method, ...args);
     },
   };
 }

@@ -35,8 +35,8 @@ export function handle(
     isRepeated = false,
   }: { readonly added?: Handlers | undefined; readonly isRepeated?: boolean },
 ): Outcome {
-  const of = Object.hasOwn(own, service) ? own : added;
-  const handler = Object.hasOwn(of, service) ? of[service] : undefined;
+  const candidates = Object.hasOwn(own, service) ? own : added;
+  const handler = Object.hasOwn(candidates, service) ? candidates[service] : undefined;
   if (handler === undefined) return { kind: "refused", reason: `no service is named "${service}"` };
   return handler(transaction, command, isRepeated);
 }

@@ -37,8 +37,8 @@ function rpcDisagreements(schema: Schema, set: Environment): string[] {
       "REPUTATION_RPC_URLS: expected REPUTATION_BOOK beside it, the contract's address",
     );
   }
-  for (const [name, its] of Object.entries({ RPC_URLS: urls, REPUTATION_RPC_URLS: bookUrls })) {
-    const plain = rpc.RPC_PLAINTEXT === "allowed" ? -1 : its.findIndex(isPlainAbroad);
+  for (const [name, list] of Object.entries({ RPC_URLS: urls, REPUTATION_RPC_URLS: bookUrls })) {
+    const plain = rpc.RPC_PLAINTEXT === "allowed" ? -1 : list.findIndex(isPlainAbroad);
     if (plain < 0) continue;
     const remedy = "expected https, or RPC_PLAINTEXT=allowed";
     problems.push(`${name}: entry ${plain + 1} is plain http to another machine; ${remedy}`);

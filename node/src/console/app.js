@@ -16,9 +16,9 @@ import { askMembers } from "./views.js";
 const byId = (id) => document.getElementById(id);
 const main = byId("main");
 let report = null;
-const said = askMembers(() => report?.members ?? []);
+const reports = askMembers(() => report?.members ?? []);
 const views = {
-  overview: overview(said),
+  overview: overview(reports),
   store: store(),
   jobs: market(),
   deployments: deployments(),
@@ -45,7 +45,7 @@ function onReport(next, origin) {
   setAttribute(source, "class", isHome ? "source" : "source away");
   source.replaceChildren(...(isHome ? [placeOf(origin)] : awayFrom(origin)));
   for (const view of Object.values(views)) view.update?.(report);
-  speak(headline(report, said).text);
+  speak(headline(report, reports).text);
 }
 
 function awayFrom(origin) {

@@ -9,7 +9,7 @@ export function benchmark() {
   const start = h("button", { type: "button", class: "main", click: begin }, "Start");
   const stop = h("button", { type: "button", hidden: "", click: end }, "Stop");
   const bar = h("progress", { hidden: "", "aria-label": "Benchmark" });
-  const said = h("p", { role: "status" });
+  const statusLine = h("p", { role: "status" });
   const results = pairs([
     ...["Writes a second", "Half of them within", "99 % within"],
     ...["Reads a second", "Half of these within", "99 % of these within"],
@@ -23,19 +23,21 @@ export function benchmark() {
     start.disabled = true;
     try {
       const { id } = await change("POST", "api/v1/benchmark/start");
-      setText(said, "Under way…");
+      setText(statusLine, "Under way…");
       results.element.hidden = true;
       for (const part of [bar, stop]) part.hidden = false;
       await follow(id);
     } catch (error) {
-      setText(said, error.message);
+      setText(statusLine, error.message);
     }
     for (const part of [bar, stop]) part.hidden = true;
     start.disabled = false;
   }
 
   async function end() {
-    await change("POST", "api/v1/benchmark/stop").catch((error) => setText(said, error.message));
+    await change("POST", "api/v1/benchmark/stop").catch((error) =>
+      setText(statusLine, error.message),
+    );
   }
 
   /** Until it has ended. Its figures come a moment later where it was stopped. */
@@ -46,11 +48,11 @@ export function benchmark() {
       if (last?.id === id) return show(last);
       if (running?.id !== id) looksAfter += 1;
     }
-    setText(said, "It ended without figures.");
+    setText(statusLine, "It ended without figures.");
   }
 
   function show({ writes, reads }) {
-    setText(said, writes.count === 0 ? "No write was acknowledged." : "Done.");
+    setText(statusLine, writes.count === 0 ? "No write was acknowledged." : "Done.");
     results.element.hidden = writes.count === 0;
     const within = (ms) => (ms === null ? "–" : `${ms.toFixed(1)} ms`);
     const shown = ({ perSecond, p50Ms, p99Ms }) => [
@@ -65,7 +67,7 @@ export function benchmark() {
       h("p", { class: "quiet" }, about),
       h("div", { class: "actions" }, start, stop),
       bar,
-      said,
+      statusLine,
       results.element,
     ),
   };

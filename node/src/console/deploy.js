@@ -14,7 +14,7 @@ export function deployForm({ ask, onChange }) {
   const replicas = h("input", { type: "number", min: 0, max: 100, placeholder: "1" });
   const port = h("input", { type: "number", min: 1, max: 65_535, placeholder: "none" });
   const more = h("textarea", { rows: 4, spellcheck: "false", placeholder: example });
-  const said = h("p", { role: "status" });
+  const statusLine = h("p", { role: "status" });
   const fields = Object.entries({ Image: image, Replicas: replicas, Port: port });
   const rest = h(
     "details",
@@ -28,51 +28,51 @@ export function deployForm({ ask, onChange }) {
     ...fields.map(([name, input]) => h("label", {}, name, input)),
     h("button", { class: "main" }, "Deploy"),
     rest,
-    said,
+    statusLine,
   );
 
   async function submit(event) {
     event.preventDefault();
-    setText(said, "");
+    setText(statusLine, "");
     try {
-      const asked = filledIn();
-      await change("POST", "api/v1/deployments", asked).then(
-        () => onAsked(asked),
+      const request = filledIn();
+      await change("POST", "api/v1/deployments", request).then(
+        () => onAsked(request),
         (error) => {
           if (error.code !== "deployment.exists") throw error;
-          askToReplace(asked);
+          askToReplace(request);
         },
       );
     } catch (error) {
-      setText(said, error.message);
+      setText(statusLine, error.message);
     }
   }
 
   /** What was left empty is not said: it has its default, or stays as it is. */
   function filledIn() {
-    const asked = {
+    const request = {
       image: image.value.trim(),
       ...(replicas.value === "" ? {} : { replicas: replicas.valueAsNumber }),
       ...(port.value === "" ? {} : { ports: [{ port: port.valueAsNumber }] }),
       ...furtherIn(more.value),
     };
-    return { name: nameFor(asked.image), ...asked };
+    return { name: nameFor(request.image), ...request };
   }
 
-  function askToReplace(asked) {
+  function askToReplace(request) {
     ask({
-      title: `${asked.name} runs already: replace its image?`,
+      title: `${request.name} runs already: replace its image?`,
       about: "What you did not fill in stays as it is.",
       yes: "Replace",
       async act() {
-        await change("POST", "deploy", asked);
-        onAsked(asked);
+        await change("POST", "deploy", request);
+        onAsked(request);
       },
     });
   }
 
   function onAsked({ name }) {
-    setText(said, `Asked for ${name}.`);
+    setText(statusLine, `Asked for ${name}.`);
     element.reset();
     rest.open = false;
     onChange();

@@ -46,7 +46,9 @@ export function deploymentView(name, { ask, onChange }) {
       setText(image, imageOf(deployment));
       setText(release, releaseOf(deployment));
       setText(waiting, deployment.waiting === null ? "" : `It waits: ${deployment.waiting}`);
-      replicas.show(deployment.replicas.map((its) => ({ ...its, done: isDone(its, deployment) })));
+      replicas.show(
+        deployment.replicas.map((replica) => ({ ...replica, done: isDone(replica, deployment) })),
+      );
       tools.element.hidden = !mayChange;
       tools.update(deployment);
       past.update(deployment);
@@ -57,14 +59,16 @@ export function deploymentView(name, { ask, onChange }) {
 
 function summaryOf(deployment) {
   const { healthy, replicas, spec } = deployment;
-  const wanted = replicas.filter((its) => its.wanted);
-  const done = wanted.filter((its) => isDone(its, deployment)).length;
+  const wanted = replicas.filter((replica) => replica.wanted);
+  const done = wanted.filter((replica) => isDone(replica, deployment)).length;
   const text = [
     ...(healthy > 0 || done === 0 ? [`${count(healthy)} of ${count(spec.replicas)} healthy`] : []),
     ...(done > 0 ? [`${count(done)} of ${count(spec.replicas)} done`] : []),
   ].join(", ");
   if (healthy + done >= spec.replicas && releaseOf(deployment) === "") return [text, "good"];
-  const isAiling = wanted.some((its) => tones[its.state] === "bad" && !isDone(its, deployment));
+  const isAiling = wanted.some(
+    (replica) => tones[replica.state] === "bad" && !isDone(replica, deployment),
+  );
   return [text, isAiling ? "bad" : "warn"];
 }
 
@@ -75,8 +79,8 @@ function isDone({ state, exitCode }, { spec }) {
 
 /** Healthy ones of the generation before hide that a release is stuck. */
 function releaseOf({ replicas, generation, spec }) {
-  const wanted = replicas.filter((its) => its.wanted);
-  const newest = wanted.filter((its) => its.generation === generation).length;
+  const wanted = replicas.filter((replica) => replica.wanted);
+  const newest = wanted.filter((replica) => replica.generation === generation).length;
   const before = wanted.length - newest;
   if (before === 0) return "";
   return `Of the newest generation: ${count(newest)} of ${count(spec.replicas)} replicas. Of the one before: ${count(before)}.`;
@@ -134,19 +138,19 @@ function toolsOf(name, { ask, onChange }) {
 /** Changes one thing of a deployment, and nothing else. */
 function changeForm({ title, verb, input: given, shownOf, save, onChange }) {
   const input = h("input", given);
-  const said = h("span", { role: "status" });
+  const statusLine = h("span", { role: "status" });
   const label = h("label", {}, h("span", {}, title), input);
-  const element = h("form", { submit }, said, label, h("button", {}, verb));
+  const element = h("form", { submit }, statusLine, label, h("button", {}, verb));
   let shown = "";
 
   async function submit(event) {
     event.preventDefault();
     try {
       await save(input);
-      setText(said, "");
+      setText(statusLine, "");
       onChange();
     } catch (error) {
-      setText(said, error.message);
+      setText(statusLine, error.message);
     }
   }
 
@@ -209,7 +213,7 @@ function logsOf(name) {
       if (!element.open || performance.now() - askedMs < logsEveryMs) return;
       askedMs = performance.now();
       readText(`deployments/${name}/logs`).then(
-        (said) => setText(text, said),
+        (logs) => setText(text, logs),
         (error) => setText(text, error.message),
       );
     },

@@ -23,8 +23,8 @@ export function deployments() {
     if (isAsking || members.length === 0) return;
     isAsking = true;
     try {
-      const asked = ["deployments?consistency=local", "machines?consistency=local"].map(read);
-      const [all, machines] = await Promise.all(asked);
+      const requests = ["deployments?consistency=local", "machines?consistency=local"].map(read);
+      const [all, machines] = await Promise.all(requests);
       content.show({ all, machines, members, mayChange });
       setText(problem, "");
     } catch (error) {

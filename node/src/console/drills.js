@@ -17,7 +17,7 @@ export function drills() {
 function handOver() {
   const choice = h("select", { name: "successor" });
   const start = h("button", { class: "main" }, "Hand over");
-  const said = h("p", { role: "status" });
+  const statusLine = h("p", { role: "status" });
   const form = h(
     "form",
     { class: "tools", submit },
@@ -38,7 +38,7 @@ function handOver() {
       from: members.find(({ role }) => role === "leader")?.slot,
     };
     start.disabled = true;
-    setText(said, "Asked for…");
+    setText(statusLine, "Asked for…");
     try {
       const { members: known } = await ask("cluster/member/list", {});
       const { endpoint } = members.find(({ slot }) => String(slot) === choice.value);
@@ -46,7 +46,7 @@ function handOver() {
       await ask("maintenance/transfer-leadership", { targetID: target.ID });
     } catch (error) {
       drill = null;
-      setText(said, error.message);
+      setText(statusLine, error.message);
     }
     start.disabled = false;
   }
@@ -58,7 +58,13 @@ function handOver() {
   }
 
   return {
-    element: panel("Another leader", h("p", { class: "quiet" }, about), form, elsewhere, said),
+    element: panel(
+      "Another leader",
+      h("p", { class: "quiet" }, about),
+      form,
+      elsewhere,
+      statusLine,
+    ),
     update(report) {
       members = seated(report);
       const { leader, role } = report.status;
@@ -68,7 +74,7 @@ function handOver() {
       showWay(elsewhere, leader);
       if (drill === null || leader === null || leader.slot === drill.from) return;
       const tookMs = Math.round(performance.now() - drill.sinceMs);
-      setText(said, `${slotName(leader.slot)} leads, ${tookMs} ms after it was asked for.`);
+      setText(statusLine, `${slotName(leader.slot)} leads, ${tookMs} ms after it was asked for.`);
       drill = null;
     },
   };

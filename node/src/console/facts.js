@@ -34,10 +34,10 @@ export function slowest(report) {
 /**
  * The one thing to know first.
  *
- * @param said what other members answered when asked themselves (views.js)
+ * @param reports what other members answered when asked themselves (views.js)
  * @returns `tone` is one of "good", "warn", "bad"; `more` may change from second to second
  */
-export function headline(report, said) {
+export function headline(report, reports) {
   const { status, health, members } = report;
   if (status.leader !== null && health.ok) {
     const since = ledSince(report);
@@ -45,7 +45,7 @@ export function headline(report, said) {
     const tone = spare(report) > 0 || status.members < 3 ? "good" : "warn";
     return { tone, text: `${slotName(status.leader.slot)} leads`, more };
   }
-  const elsewhere = leaderElsewhere(status, said);
+  const elsewhere = leaderElsewhere(status, reports);
   // While members elect another leader they hear each other.
   if (elsewhere !== null && spare(report) < 0) {
     const text = "This node is cut off";
@@ -58,8 +58,8 @@ export function headline(report, said) {
 }
 
 /** The leader by the word of others, where more of them than not name the same. */
-function leaderElsewhere(status, said) {
-  const named = [...said.values()].flatMap((one) =>
+function leaderElsewhere(status, reports) {
+  const named = [...reports.values()].flatMap((one) =>
     one?.health.ok ? (one.status.leader?.slot ?? []) : [],
   );
   const [first] = named;
@@ -85,8 +85,8 @@ export function changesOfLeader({ mandates }) {
 }
 
 /** How members judge the one with this wallet, this node's own judgement first: `by` is a slot. */
-export function verdictsOn(wallet, report, said) {
-  const others = [...said.values()].filter(
+export function verdictsOn(wallet, report, reports) {
+  const others = [...reports.values()].filter(
     (one) => one !== null && one.status.node.wallet !== report.status.node.wallet,
   );
   return [report, ...others].flatMap(({ status, members }) => {
@@ -100,8 +100,8 @@ export function verdictsOn(wallet, report, said) {
  * @returns tells what one member says of its channel to another, of the channels that `/peers` has; undefined: it has
  * not said
  */
-export function channelsBy({ status, peers }, said) {
-  const words = new Map([...said].map(([wallet, one]) => [wallet, one?.peers]));
+export function channelsBy({ status, peers }, reports) {
+  const words = new Map([...reports].map(([wallet, one]) => [wallet, one?.peers]));
   words.set(status.node.wallet, peers);
   return (from, to) => words.get(from.wallet)?.find(({ wallet }) => wallet === to.wallet);
 }

@@ -78,8 +78,8 @@ export function units(smallest) {
 
 /** By token. */
 export function amounts(all) {
-  const some = Object.entries(all).filter(([, its]) => its !== "0");
-  return some.map(([token, its]) => amount(its, token)).join(", ") || "nothing";
+  const some = Object.entries(all).filter(([, value]) => value !== "0");
+  return some.map(([token, value]) => amount(value, token)).join(", ") || "nothing";
 }
 
 /** Enough of an address to tell it from others on the page. */

@@ -19,9 +19,9 @@ export function governance() {
   const content = h("div", { hidden: "" }, top.element, none, list, parameters.element);
 
   async function ask() {
-    const asked = ["governance?consistency=local", "governance/proposals?consistency=local"];
-    const [state, proposals] = await Promise.all(asked.map(read));
-    const isGoverned = Object.values(state).every((its) => its !== null);
+    const requests = ["governance?consistency=local", "governance/proposals?consistency=local"];
+    const [state, proposals] = await Promise.all(requests.map(read));
+    const isGoverned = Object.values(state).every((part) => part !== null);
     empty.hidden = isGoverned;
     content.hidden = !isGoverned;
     if (!isGoverned) return;

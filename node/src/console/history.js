@@ -29,8 +29,8 @@ export async function historyOf(key, held, revision) {
   // The log may hold a newer write than was read.
   const newest = shownAs(fromBase64(held.value));
   const first = written.findIndex(({ value }) => value === undefined || value === newest);
-  const its = first < 0 ? [] : written.slice(first);
-  return past.map((one, at) => ({ ...one, from, entry: its[at] }));
+  const recent = first < 0 ? [] : written.slice(first);
+  return past.map((one, at) => ({ ...one, from, entry: recent[at] }));
 }
 
 /**

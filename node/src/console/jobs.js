@@ -64,12 +64,12 @@ export function jobList({ onChoice }) {
         { state: "", many: jobs },
         ...states.filter(({ state, many }) => many > 0 || state === chosen),
       ]);
-      const asked = chosen;
-      const all = asked === "" ? jobs : byStatus[asked];
+      const requested = chosen;
+      const all = requested === "" ? jobs : byStatus[requested];
       const skip = Math.max(0, all - listedMax);
-      const its = asked === "" ? "" : `&status=${asked}`;
-      const found = await read(`jobs?consistency=local&limit=${listedMax}&skip=${skip}${its}`);
-      if (asked !== chosen) return;
+      const filter = requested === "" ? "" : `&status=${requested}`;
+      const found = await read(`jobs?consistency=local&limit=${listedMax}&skip=${skip}${filter}`);
+      if (requested !== chosen) return;
       table.show(found.reverse());
       setText(rest, restOf(all));
     },
@@ -85,8 +85,8 @@ const facts = {
   State: ({ status, attempt }) => (attempt > 1 ? `${status}, attempt ${attempt}` : status),
   "Asked for by": ({ creator }) => creator,
   Runs: ({ image, module }) => image ?? module ?? "its description is not here yet",
-  Takes: ({ requirements: its }) =>
-    its === null ? "–" : `${cores(its.cpu)}, ${count(its.memoryMb)} MiB`,
+  Takes: ({ requirements: needs }) =>
+    needs === null ? "–" : `${cores(needs.cpu)}, ${count(needs.memoryMb)} MiB`,
   Agree: ({ replication, submittedBy, status }) =>
     replication === 1
       ? "–"
@@ -158,7 +158,7 @@ export function jobView() {
       if (id === null) return;
       const [job, rows] = await Promise.all([read(`jobs/${id}`), read(`jobs/${id}/events`)]);
       setText(title, `Job ${job.id}`);
-      about.show(Object.values(facts).map((of) => of(job)));
+      about.show(Object.values(facts).map((factOf) => factOf(job)));
       showFiles(job.result);
       output.element.hidden = job.exitCode === null;
       history.show(rows);

@@ -84,7 +84,7 @@ export async function saveProof(key) {
 function keyForm({ save, remove, proof, reload }) {
   const title = h("h2", { class: "hash", tabindex: "-1" });
   const state = h("p", { class: "quiet" });
-  const said = h("p", { role: "status" });
+  const statusLine = h("p", { role: "status" });
   const value = h("textarea", { rows: "8", "aria-label": "Value", spellcheck: "false" });
   const button = (text, click) => h("button", { type: "button", click }, text);
   const saving = h("button", { class: "main" }, "Save");
@@ -96,8 +96,8 @@ function keyForm({ save, remove, proof, reload }) {
   };
   const actions = h("div", { class: "actions" }, saving, ...others);
   return {
-    element: h("form", { submit }, title, state, value, actions, said),
-    say: (text) => setText(said, text),
+    element: h("form", { submit }, title, state, value, actions, statusLine),
+    say: (text) => setText(statusLine, text),
     focus: () => title.focus(),
     present(key, held) {
       const bytes = fromBase64(held?.value);

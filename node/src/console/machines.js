@@ -17,7 +17,9 @@ const columns = {
 };
 
 function leftOf(capacity, used) {
-  const [cpu, memoryMb] = ["cpu", "memoryMb"].map((of) => Math.max(0, capacity[of] - used[of]));
+  const [cpu, memoryMb] = ["cpu", "memoryMb"].map((resource) =>
+    Math.max(0, capacity[resource] - used[resource]),
+  );
   const hundredths = Math.round(100 * cpu) / 100;
   return `${hundredths} of ${cores(capacity.cpu)}, ${count(memoryMb)} of ${count(capacity.memoryMb)} MiB`;
 }
@@ -28,13 +30,15 @@ export function machineList() {
   return {
     element: h("section", { "aria-labelledby": "machines" }, title, table.element),
     show(machines, deployments) {
-      const replicas = deployments.flatMap((its) => its.replicas);
+      const replicas = deployments.flatMap((deployment) => deployment.replicas);
       const runsAt = (member) => {
-        const its = replicas.filter((each) => each.member === member && each.state !== "lost");
-        const names = Map.groupBy(its, ({ deployment }) => deployment);
+        const here = replicas.filter((each) => each.member === member && each.state !== "lost");
+        const names = Map.groupBy(here, ({ deployment }) => deployment);
         return [...names].map(([name, all]) => (all.length > 1 ? `${all.length} × ${name}` : name));
       };
-      table.show(machines.map((its) => ({ ...its, runs: runsAt(its.member).join(", ") })));
+      table.show(
+        machines.map((machine) => ({ ...machine, runs: runsAt(machine.member).join(", ") })),
+      );
     },
   };
 }

@@ -70,8 +70,8 @@ function howToBegin() {
 
 /** How many jobs had a worker as soon as their tiers promise; and what workers had to do, most of whom may have left. */
 export function promptness(promises, { usedShare }) {
-  const of = (what) => Object.values(promises).reduce((sum, its) => sum + its[what], 0);
-  const [kept, broken] = [of("kept"), of("broken")];
+  const total = (what) => Object.values(promises).reduce((sum, counts) => sum + counts[what], 0);
+  const [kept, broken] = [total("kept"), total("broken")];
   const use = usedShare === null ? "" : `workers were ${percent(usedShare)} busy in 30 days`;
   return [kept + broken === 0 ? "–" : percent(kept / (kept + broken)), use];
 }
@@ -85,8 +85,8 @@ function figures() {
   const element = h("dl", { class: "tiles" }, ...tiles);
   return {
     element,
-    load({ jobs, byStatus, promises, queue, capacity, ...its }) {
-      const { confirmedShare: share, confirmedAfterMsMean: tookMs, ...money } = its;
+    load({ jobs, byStatus, promises, queue, capacity, ...rest }) {
+      const { confirmedShare: share, confirmedAfterMsMean: tookMs, ...money } = rest;
       element.hidden = jobs === 0;
       const { confirmed: done, cancelled, failed, expired, ...others } = byStatus;
       const ended = done + cancelled + failed + expired;

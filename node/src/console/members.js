@@ -13,7 +13,7 @@ const columns = [
   "Attestation",
 ];
 
-export function membersTable(said) {
+export function membersTable(reports) {
   const body = h("tbody", { role: "rowgroup" });
   const show = keepList(body, ({ wallet }) => wallet, memberRow);
   const heads = columns.map((name) => h("th", { scope: "col", role: "columnheader" }, name));
@@ -31,8 +31,8 @@ export function membersTable(said) {
         (members ?? []).map((member) => ({
           member,
           contract,
-          own: said.get(member.wallet),
-          verdicts: verdictsOn(member.wallet, report, said),
+          own: reports.get(member.wallet),
+          verdicts: verdictsOn(member.wallet, report, reports),
           wallet: member.wallet,
         })),
       );
@@ -58,13 +58,13 @@ function memberRow({ member: { slot } }) {
   const proof = attestationCell(attestation);
   return {
     element: h("tr", { role: "row" }, name, ...cells),
-    update({ member, contract: said, own: report, verdicts }) {
+    update({ member, contract: listed, own: report, verdicts }) {
       setAttribute(link, "href", linkOf(member.endpoint));
       setText(link, placeOf(member.endpoint));
       const [text, tone] = roleOf(member);
       setText(badge, text);
       setAttribute(badge, "data-tone", tone);
-      setText(contract, standing(member, said));
+      setText(contract, standing(member, listed));
       setText(own, ownView(report));
       setText(heard, heardOf(member));
       setText(lag, member.lagEntries === null ? "–" : count(member.lagEntries));
@@ -80,11 +80,11 @@ function roleOf(member) {
   return isHeard(member) && role !== null ? [role, "warn"] : ["out of touch", "bad"];
 }
 
-function standing({ slot, role }, said) {
+function standing({ slot, role }, state) {
   if (role === "pending") return "waits to be admitted";
-  if (said?.revoked.includes(slot)) return "revoked";
-  if (said?.departing.includes(slot)) return "leaving";
-  return said?.leader === slot ? "leader" : "member";
+  if (state?.revoked.includes(slot)) return "revoked";
+  if (state?.departing.includes(slot)) return "leaving";
+  return state?.leader === slot ? "leader" : "member";
 }
 
 function ownView(own) {
@@ -123,9 +123,9 @@ function attestationCell(cell) {
 
 /** One refusal outweighs all others: the leader removes whom it refuses. */
 function sumUp(verdicts) {
-  const of = (kind) => verdicts.filter(({ attestation }) => attestation === kind);
-  const by = (its) => slotList(its.map(({ by: slot }) => slot));
-  const [refused, verified] = [of("refused"), of("verified")];
+  const withVerdict = (kind) => verdicts.filter(({ attestation }) => attestation === kind);
+  const by = (some) => slotList(some.map(({ by: slot }) => slot));
+  const [refused, verified] = [withVerdict("refused"), withVerdict("verified")];
   if (refused.length > 0) {
     const reason = refused[0].attested.reason;
     return { tone: "bad", text: `refused by ${by(refused)}`, reason, attested: null };

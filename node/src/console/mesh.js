@@ -11,11 +11,11 @@ export function mesh() {
   );
   return {
     element,
-    update(report, said) {
+    update(report, reports) {
       const members = report.members ?? [];
       element.hidden = members.length < 2;
       if (element.hidden) return;
-      for (const part of parts) part.show(members, channelsBy(report, said));
+      for (const part of parts) part.show(members, channelsBy(report, reports));
     },
   };
 }
@@ -146,7 +146,7 @@ function wordsFor(channel) {
 function cell({ name }) {
   if (name !== undefined) {
     const element = h("th", { scope: "row" });
-    return { element, update: (its) => setText(element, its.name) };
+    return { element, update: (member) => setText(element, member.name) };
   }
   const [badge, more] = [h("span", { class: "badge" }), h("span", { class: "quiet" })];
   return {

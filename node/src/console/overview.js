@@ -8,9 +8,9 @@ import { membersTable } from "./members.js";
 import { mesh } from "./mesh.js";
 import { sparkline } from "./sparkline.js";
 
-export function overview(said) {
+export function overview(reports) {
   const top = summary();
-  const parts = [top, tiles(), membersTable(said), mesh()];
+  const parts = [top, tiles(), membersTable(reports), mesh()];
   const lower = [changes(), chainPanel(), nodePanel()];
   const element = h(
     "div",
@@ -21,7 +21,7 @@ export function overview(said) {
   return {
     element,
     update(report) {
-      for (const part of [...parts, ...lower]) part.update(report, said);
+      for (const part of [...parts, ...lower]) part.update(report, reports);
     },
     silent: () => top.tell({ tone: "bad", text: "No member answers", more: "this was seen last" }),
   };
@@ -50,8 +50,8 @@ function summary() {
   return {
     element: h("div", { class: "summary" }, heading, list),
     tell,
-    update(report, said) {
-      tell(headline(report, said));
+    update(report, reports) {
+      tell(headline(report, reports));
       show(concerns(report));
     },
   };
@@ -157,8 +157,8 @@ function nodePanel() {
   return {
     element: panel("This node", rows.element),
     update({ status, loopDelayMs, calls }) {
-      const room = (of) =>
-        of === undefined ? "–" : `${count(of.underWay)} of ${count(of.allowed)}`;
+      const room = (resource) =>
+        resource === undefined ? "–" : `${count(resource.underWay)} of ${count(resource.allowed)}`;
       rows.show([
         placeOf(status.node.endpoint) || "not known yet",
         duration(status.uptimeMs),

@@ -19,9 +19,9 @@ const isOpen = ({ phase }) => phase === "active";
 const isDue = ({ phase, readyAt }, now) => phase === "queued" && now >= readyAt;
 /** What a wallet can do for it, and when. */
 const steps = [
-  { text: "Vote for", call: "vote", its: { side: "for" }, isTime: isOpen },
-  { text: "Vote against", call: "vote", its: { side: "against" }, isTime: isOpen },
-  { text: "Abstain", call: "vote", its: { side: "abstain" }, isTime: isOpen },
+  { text: "Vote for", call: "vote", fields: { side: "for" }, isTime: isOpen },
+  { text: "Vote against", call: "vote", fields: { side: "against" }, isTime: isOpen },
+  { text: "Abstain", call: "vote", fields: { side: "abstain" }, isTime: isOpen },
   { text: "Queue it", call: "queue", isTime: ({ phase }) => phase === "succeeded" },
   { text: "Have it done", call: "execute", isTime: isDue },
 ];
@@ -30,8 +30,8 @@ const weightless = (answer) =>
   /^0x0+$/.test(answer)
     ? "Your account had no votes when the vote began: it would count nothing. Nothing was sent."
     : null;
-const toSign = (id, { call, its }) =>
-  change("POST", `api/v1/governance/${call}`, { proposal: id, ...its });
+const toSign = (id, { call, fields }) =>
+  change("POST", `api/v1/governance/${call}`, { proposal: id, ...fields });
 
 export function proposalView({ id, description, descriptionHash, isCut, proposer, calls }) {
   const phase = h("span", { class: "badge" });
@@ -69,7 +69,7 @@ export function proposalView({ id, description, descriptionHash, isCut, proposer
       if (isDue(proposal, now)) trial.begin();
       setText(when, stateOf(proposal, now, trial.refusal()));
       const { for: yes, against: no, abstain } = proposal.votes;
-      const tokens = (its) => (its === null ? "not known" : `${units(its)} tokens`);
+      const tokens = (amount) => (amount === null ? "not known" : `${units(amount)} tokens`);
       votes.show([yes, no, abstain, proposal.quorum].map(tokens));
       ways.update(proposal, now);
     },
@@ -116,22 +116,22 @@ function trialOf(id) {
 }
 
 function waysToAct(id) {
-  const said = h("p", { role: "status" });
+  const statusLine = h("p", { role: "status" });
   const buttons = steps.map((step) =>
     h("button", { type: "button", click: () => act(step) }, step.text),
   );
   const command = h("code");
   const byHand = h("p", {}, "This browser has no wallet. By hand: ", command);
   const tools = h("div", { class: "tools" }, ...buttons);
-  const element = h("div", { class: "vote" }, tools, byHand, said);
+  const element = h("div", { class: "vote" }, tools, byHand, statusLine);
 
   async function act(step) {
     try {
-      setText(said, "Waiting for your wallet…");
+      setText(statusLine, "Waiting for your wallet…");
       await sendByWallet(await toSign(id, step), step.call === "vote" ? weightless : undefined);
-      setText(said, "Sent. It counts once the chain has it.");
+      setText(statusLine, "Sent. It counts once the chain has it.");
     } catch (error) {
-      setText(said, error.message);
+      setText(statusLine, error.message);
     }
   }
 

@@ -88,9 +88,9 @@ export function sentenceOf({ to, value, data }) {
   const coins = value === "0" ? "" : `, with ${amount(value, null)}`;
   const selector = data.slice(0, 10);
   if (selector === "0x") return `Sends ${amount(value, null)} to ${to}.`;
-  const said = Object.hasOwn(known, selector) ? wordsOf(known[selector], data.slice(10)) : null;
+  const decoded = Object.hasOwn(known, selector) ? wordsOf(known[selector], data.slice(10)) : null;
   const shown = data.length > shownMax ? `${data.slice(0, shownMax)}…` : data;
-  return `${said ?? `Calls a function that this page does not know, ${shown}`}${coins}: contract ${to}.`;
+  return `${decoded ?? `Calls a function that this page does not know, ${shown}`}${coins}: contract ${to}.`;
 }
 
 /** null: these are no arguments of that function. */

@@ -15,8 +15,8 @@ export async function change(method, path, body) {
 
 async function call(method, path, body) {
   const type = body === undefined ? {} : { "content-type": "application/json" };
-  const asked = { method, headers: { ...credentials(), ...type }, body: JSON.stringify(body) };
-  const response = await fetch(path, asked).catch(() => {
+  const init = { method, headers: { ...credentials(), ...type }, body: JSON.stringify(body) };
+  const response = await fetch(path, init).catch(() => {
     throw new Error("This node does not answer.");
   });
   if (response.ok) return response;

@@ -13,7 +13,7 @@ function outcomeOf({ status, worker, isHalved }) {
 
 export function settlement() {
   const book = h("p", { class: "hash" });
-  const said = h("p", { role: "status" });
+  const statusLine = h("p", { role: "status" });
   const table = liveTable({
     title: "To be settled",
     columns: {
@@ -26,13 +26,13 @@ export function settlement() {
   });
   const none = h("p", { class: "quiet" }, "The contract has settled all that is decided.");
   const title = h("h2", { id: "settlement" }, "Settlement");
-  const parts = [title, book, table.element, none, said];
+  const parts = [title, book, table.element, none, statusLine];
   const element = h("section", { "aria-labelledby": "settlement" }, ...parts);
 
   async function download({ chain }) {
-    setText(said, "Waiting for members to sign…");
+    setText(statusLine, "Waiting for members to sign…");
     const key = `dstack-cluster/jobs/settlements/${chain.book}/${chain.id}/${chain.funding}`;
-    setText(said, await saveProof(bytesOf(key)));
+    setText(statusLine, await saveProof(bytesOf(key)));
   }
 
   return {

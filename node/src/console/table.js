@@ -41,18 +41,18 @@ export function liveTable({ title, columns, keyOf }) {
 
 function cell(name, column, isFirst) {
   const { of, act } = typeof column === "function" ? { of: column } : column;
-  let its = null;
+  let shownRow = null;
   const content =
     act === undefined
       ? h("a", { class: "badge" })
-      : h("button", { type: "button", click: () => act(its) });
+      : h("button", { type: "button", click: () => act(shownRow) });
   const element = isFirst
     ? h("th", { scope: "row", role: "rowheader" }, content)
     : h("td", { role: "cell", "data-name": name }, content);
   return {
     element,
     update(item) {
-      its = item;
+      shownRow = item;
       const shown = of(item);
       const { text, href, tone, share } = typeof shown === "string" ? { text: shown } : shown;
       setText(content, text);

@@ -8,15 +8,15 @@ const askMs = 1_500;
  * @returns by wallet, the report that the member gave; null: it does not answer this browser
  */
 export function askMembers(membersNow) {
-  const said = new Map();
+  const reports = new Map();
 
   async function ask({ wallet, endpoint }) {
     try {
       const signal = AbortSignal.timeout(askMs);
       const answer = await fetch(new URL("/ws/metrics", endpoint), { signal, credentials: "omit" });
-      said.set(wallet, answer.ok ? await answer.json() : null);
+      reports.set(wallet, answer.ok ? await answer.json() : null);
     } catch {
-      said.set(wallet, null);
+      reports.set(wallet, null);
     }
   }
 
@@ -27,5 +27,5 @@ export function askMembers(membersNow) {
   }
 
   void round();
-  return said;
+  return reports;
 }

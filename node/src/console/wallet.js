@@ -18,24 +18,24 @@ const refusals = {
  * @param objectionTo what speaks against it, by what the contract would answer to the first call; null: nothing does
  * @throws Error whose message is for the user; the wallet's own where its person refused
  */
-export async function sendByWallet(asked, objectionTo = () => null) {
+export async function sendByWallet(transaction, objectionTo = () => null) {
   const { ethereum } = globalThis;
   const [from] = await ethereum.request({ method: "eth_requestAccounts" });
-  const its = await chainOf(ethereum);
-  if (its !== asked.chainId) {
-    throw new Error(`The wallet is on chain ${its}: expected ${asked.chainId}.`);
+  const current = await chainOf(ethereum);
+  if (current !== transaction.chainId) {
+    throw new Error(`The wallet is on chain ${current}: expected ${transaction.chainId}.`);
   }
-  const { refusal, answer } = await trialOf(asked, from);
+  const { refusal, answer } = await trialOf(transaction, from);
   if (refusal !== null) throw new Error(`The contract refuses it: ${refusal}.`);
   const objection = objectionTo(answer);
   if (objection !== null) throw new Error(objection);
-  for (const call of asked.toSign) {
+  for (const call of transaction.toSign) {
     await ethereum.request({ method: "eth_sendTransaction", params: [{ from, ...call }] });
   }
 }
 
 /** @returns why the contract would refuse it of anyone; null: it would not, or the wallet cannot tell */
-export const refusalOf = async (asked) => (await trialOf(asked)).refusal;
+export const refusalOf = async (transaction) => (await trialOf(transaction)).refusal;
 
 /**
  * Has the wallet try the first call, and nothing signed: those behind it may need what it does.
@@ -59,8 +59,8 @@ const chainOf = async (ethereum) => Number(await ethereum.request({ method: "eth
 
 /** Wallets put what the chain said in different places. */
 function reasonIn({ message, data }) {
-  const said = `${message} ${JSON.stringify(data)}`;
-  if (!/revert/i.test(said)) return null;
-  const known = Object.keys(refusals).find((selector) => said.includes(selector));
+  const text = `${message} ${JSON.stringify(data)}`;
+  if (!/revert/i.test(text)) return null;
+  const known = Object.keys(refusals).find((selector) => text.includes(selector));
   return refusals[known] ?? data?.message ?? message;
 }

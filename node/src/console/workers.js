@@ -75,8 +75,8 @@ export function workerView() {
     focus: () => address !== null && title.focus(),
     async load() {
       if (address === null) return;
-      const asked = [read(`workers/${address}`), read(`workers/${address}/reputation-history`)];
-      const [worker, changes] = await Promise.all(asked);
+      const requests = [read(`workers/${address}`), read(`workers/${address}/reputation-history`)];
+      const [worker, changes] = await Promise.all(requests);
       setText(title, worker.address);
       const { reputation, contact, registeredMs } = worker;
       about.show([`${count(reputation)} of 1,000`, contact ?? "–", timeOf(registeredMs)]);

@@ -30,11 +30,11 @@ export type Alias = { readonly route: string } & (Meaning | Choice);
 /** @throws Refusal if the field `by` selects no call */
 export function meaningOf(alias: Alias, given: unknown): Meaning {
   if ("to" in alias) return alias;
-  const said = isFields(given) ? given[alias.by] : undefined;
+  const choice = isFields(given) ? given[alias.by] : undefined;
   // A plain object would also find `constructor` and the like.
-  const meaning = new Map<unknown, Meaning>(Object.entries(alias.each)).get(said);
+  const meaning = new Map<unknown, Meaning>(Object.entries(alias.each)).get(choice);
   if (meaning !== undefined) return meaning;
-  const detail = `${alias.by}: expected ${Object.keys(alias.each).join(", ")}; got ${quoted(said)}`;
+  const detail = `${alias.by}: expected ${Object.keys(alias.each).join(", ")}; got ${quoted(choice)}`;
   return refuse(409, `${alias.by}.unreachable`, { detail });
 }
 
@@ -47,11 +47,11 @@ export function meaningOf(alias: Alias, given: unknown): Meaning {
 export function translated(alias: Alias, schema: z.ZodType | undefined, given: unknown): unknown {
   const { names = {}, defaults = {} } = meaningOf(alias, given);
   if (given !== undefined && !isFields(given)) return given;
-  const its = (schema === undefined ? null : namesOf(schema)) ?? nameless;
+  const expected = (schema === undefined ? null : namesOf(schema)) ?? nameless;
   const others = Object.entries(names);
-  const known = new Map([...its.known, ...others.map(inSnakeCase), ...others]);
+  const known = new Map([...expected.known, ...others.map(inSnakeCase), ...others]);
   const without = "to" in alias ? undefined : alias.by;
-  const own = inOwnNames({ ...its, known }, given ?? {}, without) as Fields;
+  const own = inOwnNames({ ...expected, known }, given ?? {}, without) as Fields;
   const all = { ...defaults, ...own };
   return schema === undefined && Object.keys(all).length === 0 ? undefined : all;
 }
@@ -115,16 +115,16 @@ function namesOf(schema: z.ZodType): Names {
 
 function namesIn(schemas: readonly unknown[]): Names {
   const variants = schemas.filter(isSchema).flatMap(variantsOf);
-  const properties = variants.flatMap((its) => Object.entries(its.properties ?? {}));
+  const properties = variants.flatMap((variant) => Object.entries(variant.properties ?? {}));
   const own = [...new Set(properties.map(([name]) => name))];
   const inner = own.map((name) => {
     return [
       name,
-      namesIn(properties.filter(([its]) => its === name).map(([, its]) => its)),
+      namesIn(properties.filter(([key]) => key === name).map(([, property]) => property)),
     ] as const;
   });
-  const others = variants.flatMap(({ additionalProperties: its }) => its || []);
-  const items = variants.flatMap(({ items: its, prefixItems = [] }) => [its, ...prefixItems]);
+  const others = variants.flatMap(({ additionalProperties: additional }) => additional || []);
+  const items = variants.flatMap(({ items: item, prefixItems = [] }) => [item, ...prefixItems]);
   const lengths = variants.flatMap(({ type, maxItems }) =>
     type === "array" ? (maxItems ?? Infinity) : [],
   );
@@ -152,7 +152,7 @@ function inOwnNames(names: Names, given: unknown, without?: string): unknown {
     return given.map((one) => inOwnNames(items, one));
   }
   let unknown = 0;
-  const said = new Map<string, string>();
+  const givenNames = new Map<string, string>();
   const entries: [string, unknown][] = [];
   for (const name of Object.keys(given)) {
     if (name === without) continue;
@@ -160,9 +160,9 @@ function inOwnNames(names: Names, given: unknown, without?: string): unknown {
     if (own === undefined && !names.isOpen) unknown += 1;
     if (unknown > unknownMax)
       tell(`more than ${unknownMax} unknown fields, such as ${quoted(name)}`);
-    const other = said.get(own ?? name);
+    const other = givenNames.get(own ?? name);
     if (other !== undefined) tell(`${other} and ${name} are the same: expected one of them`);
-    said.set(own ?? name, name);
+    givenNames.set(own ?? name, name);
     const value = (given as Fields)[name];
     entries.push([own ?? name, inOwnNames(inner.get(own ?? name) ?? others, value)]);
   }

@@ -1,6 +1,6 @@
 /** A service's declarations, for the code that runs, serves or describes it. Authors find theirs in `service.ts`. */
 import type { z } from "zod";
-import type { CallOptions, Doing, ServiceOptions } from "./service.ts";
+import type { CallOptions, EffectContext, ServiceOptions } from "./service.ts";
 import type { Fields } from "./tables.ts";
 
 /** The argument of an author's function. Its type follows from the schemas beside the function. */
@@ -22,12 +22,14 @@ export type AnyService = {
     { readonly schema: z.ZodType; run(context: AnyContext): void }
   >;
   readonly daemons: ReadonlyMap<string, (at: AnyContext) => Promise<void>>;
-  readonly answering: { run: ((asked: Uint8Array, at: AnyContext) => Promise<Uint8Array>) | null };
+  readonly answering: {
+    run: ((request: Uint8Array, at: AnyContext) => Promise<Uint8Array>) | null;
+  };
 };
 
 type DeclaredEffect = {
   readonly schema: z.ZodType;
-  readonly run: (input: AnyContext, doing: Doing) => Promise<unknown>;
+  readonly run: (input: AnyContext, context: EffectContext) => Promise<unknown>;
   readonly done: (context: AnyContext) => void;
 };
 

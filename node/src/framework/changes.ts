@@ -41,13 +41,13 @@ const weightOf = ({ value }: Version): number => 1 + (value?.length ?? 0) / 4_09
  * @throws Error naming the key of a row that its schema refuses
  */
 export function changesOf(
-  of: AnyService,
+  definition: AnyService,
   storeAt: StoreAt,
   since: Reached | null,
 ): Changed<Fields> | null {
-  const tables = Object.entries(of.fields)
+  const tables = Object.entries(definition.fields)
     .filter(([, { kind }]) => kind === "table")
-    .map(([table, field]) => ({ table, field, place: placeOf(of.name, table, field) }))
+    .map(([table, field]) => ({ table, field, place: placeOf(definition.name, table, field) }))
     .sort((one, other) => (one.place < other.place ? -1 : 1));
   const { data, compacted } = storeAt.at;
   const from = since ?? { revision: data, key: tables[0]?.place };
@@ -57,10 +57,14 @@ export function changesOf(
       ? newest(versionsAfter(storeAt, from.revision, versionsAtOnce))
       : page(storeAt, tables, { ...from, key: from.key });
   const changes = versions.flatMap(({ key, value }) => {
-    const its = tables.find(({ place }) => key.startsWith(place));
-    const id = its === undefined ? null : idIn(its.place, key);
-    if (its === undefined || id === null) return [];
-    return { table: its.table, id, row: value === null ? null : readRow(its.field, key, value) };
+    const owner = tables.find(({ place }) => key.startsWith(place));
+    const id = owner === undefined ? null : idIn(owner.place, key);
+    if (owner === undefined || id === null) return [];
+    return {
+      table: owner.table,
+      id,
+      row: value === null ? null : readRow(owner.field, key, value),
+    };
   });
   return { changes: changes as Change<Fields>[], reached, isNewest };
 }

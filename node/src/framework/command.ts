@@ -187,15 +187,15 @@ function carryOut(
     const caller = userOf(transaction);
     const sent = { route: filled(route, params), body };
     const refuse = refusing(service, call, params);
-    const asked = { params, caller, refuse, sent, ...parsed(call, { query, body: meant.body }) };
-    return answerOf(call.run(Object.assign(context, asked)), `${service.name}: ${route}`);
+    const request = { params, caller, refuse, sent, ...parsed(call, { query, body: meant.body }) };
+    return answerOf(call.run(Object.assign(context, request)), `${service.name}: ${route}`);
   }
   if (command[0] === "report") {
     const [, name, input] = command;
     const declared = service.reports.get(name);
     if (declared === undefined) throw new Error(`${service.name} has no report named ${name}`);
-    const told = { input: declared.schema.parse(input), member: transaction.caller };
-    synchronous(declared.run(Object.assign(context, { ...told, refuse })), name);
+    const report = { input: declared.schema.parse(input), member: transaction.caller };
+    synchronous(declared.run(Object.assign(context, { ...report, refuse })), name);
     return "204";
   }
   const [kind, id] = command;

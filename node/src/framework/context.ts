@@ -36,10 +36,14 @@ export function contextOf(
         input: schema.parse(input),
         dueMs: 0,
       }),
-    at: <Input>(timeMs: number, { service: of, timer, schema }: Timer<Input>, input: Input) =>
+    at: <Input>(
+      timeMs: number,
+      { service: definition, timer, schema }: Timer<Input>,
+      input: Input,
+    ) =>
       remember({
         kind: "timer",
-        service: of,
+        service: definition,
         name: timer,
         input: schema.parse(input),
         dueMs: timeMs,

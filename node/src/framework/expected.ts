@@ -148,11 +148,11 @@ function numberOf(described: Described): string {
 }
 
 /** The allowed length, in words. */
-function within(min: number | undefined, max: number | undefined, of: string): string {
-  if (min !== undefined && min === max) return ` of ${min} ${of}`;
-  if (min !== undefined && max !== undefined) return ` of ${min} to ${max} ${of}`;
-  if (min !== undefined) return ` of at least ${min} ${of}`;
-  return max === undefined ? "" : ` of at most ${max} ${of}`;
+function within(min: number | undefined, max: number | undefined, unit: string): string {
+  if (min !== undefined && min === max) return ` of ${min} ${unit}`;
+  if (min !== undefined && max !== undefined) return ` of ${min} to ${max} ${unit}`;
+  if (min !== undefined) return ` of at least ${min} ${unit}`;
+  return max === undefined ? "" : ` of at most ${max} ${unit}`;
 }
 
 const listed = (values: readonly unknown[]): string => values.map(quoted).join(" or ");

@@ -46,9 +46,9 @@ export function refusing(
 ): typeof refuse {
   return (status, code, more) => {
     const [, what] = /^(\w+)\.unknown$/.exec(code) ?? [];
-    const [, list = "", of = "", name = ""] = /^(.*?\/(\w+))\/:(\w+)/.exec(path) ?? [];
+    const [, list = "", collection = "", name = ""] = /^(.*?\/(\w+))\/:(\w+)/.exec(path) ?? [];
     // The path may name one thing, while another one in the body is unknown.
-    if (what === undefined || !of.startsWith(what)) return refuse(status, code, more);
+    if (what === undefined || !collection.startsWith(what)) return refuse(status, code, more);
     const isListed = calls.some(({ route }) => route === `GET ${list}`);
     const where = isListed ? `: GET ${list} lists them` : "";
     const detail = `there is no ${what} ${quoted(params[name])}${where}`;
@@ -65,7 +65,7 @@ export function unavailable(code: string, more?: Readonly<Record<string, unknown
 export function problemOf({ status, code, more }: Refusal): string {
   const type = `urn:dstack-cluster:problem:${code}`;
   const own = { type, title: code, status, code };
-  const said = { detail: `the service refused: ${code}`, outcome: "definite", ...more };
+  const fields = { detail: `the service refused: ${code}`, outcome: "definite", ...more };
   // Twice: first for the order, and last because `more` may hold fields of the same names.
-  return JSON.stringify({ ...own, ...said, ...own });
+  return JSON.stringify({ ...own, ...fields, ...own });
 }

@@ -27,13 +27,13 @@ const changesAtOnce = 5_000;
  * @throws EtcdError permissionDenied, userEmpty
  */
 export function watchTable(
-  of: AnyService,
+  definition: AnyService,
   call: Call,
-  asked: QueryAsked,
+  request: QueryAsked,
   local: LocalStore,
   since: number | null,
 ): Watched | QueryAnswer {
-  const answer = answerQuery(of, call, asked, local);
+  const answer = answerQuery(definition, call, request, local);
   if (answer.status !== 200) return answer;
   const rows = answer.value as Rows<unknown> & { readonly [source]: Source };
   const { at } = local;
@@ -50,7 +50,7 @@ export function watchTable(
     if (id === null) continue;
     const row = value === null ? null : rowIn(field, key, value);
     // Not written by the service, so not readable. Send the table as it is now instead.
-    if (row === undefined) return watchTable(of, call, asked, local, null);
+    if (row === undefined) return watchTable(definition, call, request, local, null);
     const changes = events.get(modRevision);
     if (changes === undefined) events.set(modRevision, [{ id, row }]);
     else changes.push({ id, row });

@@ -20,7 +20,9 @@ export type HotCalls = ReadonlyMap<string, Declared>;
 
 /** The commands that need no router, by method and path. */
 export function hotCallsOf(services: readonly AnyService[]): HotCalls {
-  const declared = services.flatMap((of) => of.calls.map((call) => ({ of, call })));
+  const declared = services.flatMap((definition) =>
+    definition.calls.map((call) => ({ definition, call })),
+  );
   const hot = declared.filter(({ call }) => call.kind === "command" && !call.path.includes(":"));
   return new Map(hot.map((each) => [each.call.route, each]));
 }

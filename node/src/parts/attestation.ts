@@ -64,10 +64,10 @@ export async function attestTo(
 /** @throws CallError command.denied; node.unavailable while the node cannot verify yet */
 export async function admitWorkload(
   { attestation, nodeState }: NodeParts,
-  ...asked: Parameters<VerifyWorkload>
+  ...args: Parameters<VerifyWorkload>
 ): Promise<AdmittedWorkload> {
   try {
-    if (attestation !== null) return await attestation.verifyWorkload(...asked);
+    if (attestation !== null) return await attestation.verifyWorkload(...args);
   } catch (error) {
     if (!(error instanceof QuoteError)) throw error;
     const reason = error.message;

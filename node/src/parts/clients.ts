@@ -23,7 +23,7 @@ export async function serveClients(parts: NodeParts, tls: ServerTls | null): Pro
     callMsMax: config.callMsMax,
     chainLagMsMax: config.maxChainLagMs,
     attest: (nonce) => attestTo(parts, nonce),
-    admit: (...asked) => admitWorkload(parts, ...asked),
+    admit: (...args) => admitWorkload(parts, ...args),
     metrics: async () => metrics.render(),
     count,
     loopDelayMs: metrics.loopDelayMs,

@@ -56,7 +56,7 @@ export async function becomeMember(
     rootPassword: config.rootPassword,
     services,
     aliases,
-    answerMember: async (...asked) => hereOf(parts.nodeState).answer(...asked),
+    answerMember: async (...args) => hereOf(parts.nodeState).answer(...args),
     formerRecordOf: formerIncrementAt(url),
     url,
     secretOf: enclave.secret,

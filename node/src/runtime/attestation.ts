@@ -128,7 +128,7 @@ export type Admission = {
 };
 
 /** Throws ChainError when the contract cannot be read. */
-export type ReadAdmission = (of: {
+export type ReadAdmission = (member: {
   /** 32 bytes each. */
   readonly composeHash: string;
   readonly deviceId: string;

@@ -4,7 +4,7 @@ import type { Boot, BootKey, MemberId } from "../consensus/state/ids.ts";
 import { membersInPlay, type Replica } from "../consensus/state/replica.ts";
 import { describe, reasonOf } from "../errors.ts";
 import { CallError, type Calls } from "./calls/calls.ts";
-import { createVoteDoor } from "./contract/voteDoor.ts";
+import { createVoteCheck } from "./contract/voteCheck.ts";
 import type { MemberOptions } from "./member.ts";
 import type { ChainView, PeerAddress, PeerEvents, PeerRequest, PeerResponse } from "./ports.ts";
 import type { Runner } from "./runner.ts";
@@ -44,7 +44,7 @@ export function peerEventsFor(runner: Runner, calls: Calls, options: MemberOptio
   const { log, hurryView } = options;
   const deliver = (from: Boot, message: Message) =>
     runner.input({ kind: "received", from, message });
-  const door = createVoteDoor({ ...options, deliver, view: () => runner.replica().view });
+  const checkVote = createVoteCheck({ ...options, deliver, view: () => runner.replica().view });
   return {
     // A member that connects may have a new address, and one that
     // disconnects may have been removed.
@@ -60,7 +60,7 @@ export function peerEventsFor(runner: Runner, calls: Calls, options: MemberOptio
     unlisted: hurryView,
     message(from, message) {
       if (message.kind !== "no-confidence" && message.kind !== "removal") deliver(from, message);
-      else door(from, message).catch((error) => log.warn({ error: describe(error) }, "vote"));
+      else checkVote(from, message).catch((error) => log.warn({ error: describe(error) }, "vote"));
     },
     request: async (_from, request) =>
       request.kind === "service"

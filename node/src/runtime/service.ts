@@ -235,7 +235,7 @@ export type Service = {
   proof(key: Bytes): Promise<Signed>;
   health(): Health;
   /** The interface for a service that runs on this member. @throws CallError node.unavailable */
-  at(of: AnyService): AtMember;
+  at(definition: AnyService): AtMember;
   /**
    * On the leader: has the contract name another member leader. This costs a transaction, so it cannot be
    * repeated for some time. Resolves once the chain has accepted it, or has not done so in time. Members that are

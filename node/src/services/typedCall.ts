@@ -48,8 +48,8 @@ export function sortedJson(value: unknown): string {
   const names = Object.keys(value).sort();
   const fields: string[] = [];
   for (const name of names) {
-    const its = (value as Readonly<Record<string, unknown>>)[name];
-    if (its !== undefined) fields.push(`${JSON.stringify(name)}:${sortedJson(its)}`);
+    const field = (value as Readonly<Record<string, unknown>>)[name];
+    if (field !== undefined) fields.push(`${JSON.stringify(name)}:${sortedJson(field)}`);
   }
   return `{${fields.join()}}`;
 }

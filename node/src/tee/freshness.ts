@@ -96,12 +96,12 @@ export function createFreshness(options: FreshnessOptions): Freshness {
     heights.note(last.number);
   }
 
-  async function admission(of: Parameters<ReadAdmission>[0]): Promise<Admission> {
-    const name = JSON.stringify(of);
-    const answer = await ask(() => readAdmission(of));
+  async function admission(member: Parameters<ReadAdmission>[0]): Promise<Admission> {
+    const name = JSON.stringify(member);
+    const answer = await ask(() => readAdmission(member));
     const known = answer ?? admissions.get(name);
     // Call it again, for an error with the reason.
-    if (known === undefined) return await readAdmission(of);
+    if (known === undefined) return await readAdmission(member);
     admissions.delete(name);
     const oldest = admissions.keys().next();
     if (admissions.size >= admissionsMax && oldest.done !== true) admissions.delete(oldest.value);

@@ -41,8 +41,8 @@ export async function judgeEvidence(
   const trust = await verifyChainOfTrust(question, verifySignatures);
   const { composeHash, osImageHash } = log.facts;
   const { deviceId } = pck;
-  const asked = { composeHash: composeHash ?? "", deviceId, osImageHash };
-  const reference = referenceOf(await freshness.admission(asked));
+  const request = { composeHash: composeHash ?? "", deviceId, osImageHash };
+  const reference = referenceOf(await freshness.admission(request));
   rejectFirst(admissionChecks(evidence, { ...reference, trust, policy }));
   return appraisalOf(evidence, trust);
 }

@@ -10,7 +10,7 @@ import type { Traffic } from "./traffic.ts";
 export type Context = {
   readonly identity: BootIdentity;
   readonly limits: Limits;
-  readonly door: Handshake;
+  readonly handshake: Handshake;
   readonly digest: Digest;
   /** The member that this boot's own channel to that key leads to; null if there is none. */
   readonly speakerOf: (key: BootKey) => MemberId | null;

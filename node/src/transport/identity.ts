@@ -54,7 +54,7 @@ export async function createTlsIdentity(host: string): Promise<TlsIdentity> {
 
 /**
  * TLS 1.3 with certificates on both ends. No authority signs them: the key is the identity, and
- * `Door` says whose it is. Sessions are never resumed, so every connection proves its key anew.
+ * `Handshake` says whose it is. Sessions are never resumed, so every connection proves its key anew.
  */
 export function tlsOptions(identity: BootIdentity) {
   return {

@@ -18,8 +18,9 @@ export function tallyOf(output: string): Tally {
 function vitestTally(line: string): Tally | null {
   const counts = /^\s*Tests\s+(.*)\(\d+\)\s*$/.exec(line)?.[1];
   if (counts === undefined) return null;
-  const of = (outcome: string) => Number(new RegExp(`(\\d+) ${outcome}`).exec(counts)?.[1] ?? 0);
-  return { passed: of("passed"), failed: of("failed") };
+  const countOf = (outcome: string) =>
+    Number(new RegExp(`(\\d+) ${outcome}`).exec(counts)?.[1] ?? 0);
+  return { passed: countOf("passed"), failed: countOf("failed") };
 }
 
 function forgeTally(line: string): Tally | null {

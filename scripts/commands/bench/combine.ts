@@ -5,9 +5,9 @@ import type { Measurement } from "./throughput.ts";
 export function combine(runs: readonly Measurement[]): Measurement {
   const [first] = runs;
   if (first === undefined) throw new Error("there is no run to combine");
-  const median = (of: (run: Measurement) => number) =>
+  const median = (figureOf: (run: Measurement) => number) =>
     percentile(
-      runs.map(of).sort((a, b) => a - b),
+      runs.map(figureOf).sort((a, b) => a - b),
       0.5,
     );
   return {

@@ -133,7 +133,7 @@ function etcdService(member: {
     "advertise-client-urls": client,
     "listen-peer-urls": `http://${host}:${basePort + peerOffset + position}`,
     "initial-advertise-peer-urls": peerUrls[position],
-    "initial-cluster": names.map((each, of) => `${each}=${peerUrls[of]}`).join(","),
+    "initial-cluster": names.map((each, index) => `${each}=${peerUrls[index]}`).join(","),
     "initial-cluster-state": "new",
     "log-level": "error",
     logger: "zap",

@@ -65,9 +65,9 @@ async function measureAll(subjects: readonly Subject[], options: BenchOptions): 
   const measurements: Measurement[] = [];
   for (const step of stepsOf(options)) measurements.push(...(await inTurns(subjects, step)));
   const loaded = subjects.map(usagesOf);
-  const members = subjects.flatMap((subject, of) =>
+  const members = subjects.flatMap((subject, subjectIndex) =>
     subject.members.map(({ name }, position): MemberUse => {
-      const at = (usages: typeof idle) => usages[of]?.[position];
+      const at = (usages: typeof idle) => usages[subjectIndex]?.[position];
       const idleSeconds = (at(idle)?.cpuSeconds ?? Number.NaN) - (at(before)?.cpuSeconds ?? 0);
       return {
         subject: subject.name,

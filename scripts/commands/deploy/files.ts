@@ -61,10 +61,10 @@ export async function environmentOf(
   name: string,
   gateway: string | null,
 ): Promise<Readonly<Record<string, string>>> {
-  const said = Object.entries(await readEnvironment(folder, name));
+  const entries = Object.entries(await readEnvironment(folder, name));
   return {
     ...valuesWith(gateway),
-    ...Object.fromEntries(said.filter(([, value]) => value !== "")),
+    ...Object.fromEntries(entries.filter(([, value]) => value !== "")),
   };
 }
 

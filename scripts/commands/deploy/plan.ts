@@ -133,9 +133,9 @@ function listSteps(wanted: Wanted, { membership }: Found): readonly Step[] {
   const anyDevice = devices === "any";
   const step = (what: string, data: `0x${string}`) =>
     ownerStep(deployment, membership, { what, data, gas: gasOf.listing });
-  const added = (of: "addComposeHash" | "addDevice" | "addOsImageHash", what: string) => {
+  const added = (method: "addComposeHash" | "addDevice" | "addOsImageHash", what: string) => {
     return (entry: Bytes32) =>
-      step(`allow ${what} ${entry}`, AbiFunction.encodeData(functions[of], [entry]));
+      step(`allow ${what} ${entry}`, AbiFunction.encodeData(functions[method], [entry]));
   };
   const lacks = (list: readonly Bytes32[]) => (entry: Bytes32) => !list.includes(entry);
   const outdated = outdatedOf(wanted, membership);

@@ -40,12 +40,12 @@ export async function rehearse(
     const rpc = rpcEndpoint(chain.url, 0, answerWithinMs);
     const kms = await deployDevelopmentKms(rpc, options.osImage);
     const [, operator] = answerAs(accounts, await rpc.call("eth_accounts", []), "eth_accounts");
-    const { account: _, keystore: __, ...said } = options;
+    const { account: _, keystore: __, ...rest } = options;
     const recorded = await releaseFor(options, dir);
     const result = await deploy({
       gateway: "gateway.example",
       ...(options.device.length === 0 ? { anyDevice: true } : {}),
-      ...said,
+      ...rest,
       ...recorded,
       member: { ...madeUpWallets(options.members ?? memberCount), ...options.member },
       values: { RPC_URLS: "https://rpc.example", ...options.values },

@@ -44,9 +44,9 @@ export async function resolveOptions(
       ? await registeredMembers(rpc, place.contract, decided.members)
       : decided.members;
   const recorded = { ...decided, ...place, members: known };
-  const asked = { ...recorded.instances, ...member };
-  const { members, unknown } = await findWallets(dir, recorded, asked);
-  const silent = Object.entries(asked).filter(([name]) => name in unknown);
+  const wanted = { ...recorded.instances, ...member };
+  const { members, unknown } = await findWallets(dir, recorded, wanted);
+  const silent = Object.entries(wanted).filter(([name]) => name in unknown);
   const appCompose = await appComposeFor(record, recorded);
   const deployment = {
     ...recorded,

@@ -80,8 +80,8 @@ export async function openSigner(
 ): Promise<Signer | null> {
   const wallet = walletArguments(options);
   if (wallet === null) return null;
-  const told = options.unlocked ?? (await cast(["wallet", "address", ...wallet], rpcUrl));
-  const address = told.toLowerCase() as Address;
+  const output = options.unlocked ?? (await cast(["wallet", "address", ...wallet], rpcUrl));
+  const address = output.toLowerCase() as Address;
   let nonce = await nextNonce(rpc, address);
   return {
     address,
@@ -140,9 +140,9 @@ export async function openTextSigner(
       sign: async (text) => String(await rpc.call("personal_sign", [hex(text), unlocked])),
     };
   }
-  const told = await cast(["wallet", "address", ...wallet]);
+  const output = await cast(["wallet", "address", ...wallet]);
   return {
-    address: told.toLowerCase() as Address,
+    address: output.toLowerCase() as Address,
     sign: (text) => cast(["wallet", "sign", ...wallet, text]),
   };
 }
@@ -196,6 +196,6 @@ export async function cast(args: readonly string[], rpcUrl = "http://localhost")
   const address = new URL(rpcUrl);
   // `cast` writes the URL in its own way, and any part of it may be a key.
   const bare = complaint.replaceAll(/\b(?:https?|wss?):\/\/[^\s"'<>)]+/gi, address.host);
-  const told = withoutSecrets(bare, address).trim();
-  throw new Error(told.replace(/^Error: /, "") || `cast ended with ${code}`);
+  const reason = withoutSecrets(bare, address).trim();
+  throw new Error(reason.replace(/^Error: /, "") || `cast ended with ${code}`);
 }

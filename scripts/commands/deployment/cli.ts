@@ -71,12 +71,12 @@ function commandFor(decide: (task: Task) => void): Command {
   named("logs", "what its replicas printed last")
     .option("--tail <lines>", "of each", (text) => wholeNumber(text, 1, 10_000), 100)
     .option("--replica <id>", "of that one alone")
-    .action((name: string, its: { tail: number; replica?: string }) =>
-      decide({ kind: "logs", name, ...its }),
+    .action((name: string, given: { tail: number; replica?: string }) =>
+      decide({ kind: "logs", name, ...given }),
     );
   named("forward", "have one address here that leads to healthy replicas, until Ctrl-C")
     .option("--port <port>", "8080:8000 for 8080 here, 8000 there (default: its first)", readPort)
-    .action((name: string, its: { port?: Port }) => decide({ kind: "forward", name, ...its }));
+    .action((name: string, given: { port?: Port }) => decide({ kind: "forward", name, ...given }));
   const awaited = (kind: "rollback" | "remove", about: string) =>
     withTimeout(named(kind, about)).action((name: string, { timeout }: { timeout: number }) =>
       decide({ kind, name, timeout }),
@@ -94,15 +94,15 @@ function commandFor(decide: (task: Task) => void): Command {
       decide({ kind: "plan", given, ...(image !== undefined && { image }) }),
     );
   withStandards(named("evidence", "hold what its members run against what is wanted")).action(
-    (name: string, its: GivenStandards) =>
-      decide({ kind: "evidence", name, standards: standardsOf(its) }),
+    (name: string, given: GivenStandards) =>
+      decide({ kind: "evidence", name, standards: standardsOf(given) }),
   );
   deployment
     .command("book")
     .description("have a contract's owner say what runs, such as a DAO's timelock or a multisig")
     .option("--owner <address>", "who alone says it (default: the cluster's owner)", address)
     .option("--key <file>", "the private key of who pays, made if there is none", "creator.key")
-    .action((its: { owner?: string; key: string }) => decide({ kind: "book", ...its }));
+    .action((given: { owner?: string; key: string }) => decide({ kind: "book", ...given }));
   return deployment;
 }
 

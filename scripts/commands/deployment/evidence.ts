@@ -88,11 +88,11 @@ export async function examineDeployment(
   if (wanted === null) return steps;
   const { image, replicas } = wanted;
   const found = await Promise.all(
-    members.map((said) => examineMember(said, { ...held, ...wanted, name, nonce })),
+    members.map((report) => examineMember(report, { ...held, ...wanted, name, nonce })),
   );
   const running = found.reduce((sum, { count }) => sum + count, 0);
-  const told = `${running} of ${replicas} run ${image} with the settings that are wanted`;
-  const last = running >= replicas ? ok("replicas", told) : failed("replicas", told);
+  const summary = `${running} of ${replicas} run ${image} with the settings that are wanted`;
+  const last = running >= replicas ? ok("replicas", summary) : failed("replicas", summary);
   return [...steps, ...found.flatMap((each) => each.steps), last];
 }
 
@@ -100,9 +100,12 @@ export async function examineDeployment(
 async function desiredIn(proof: unknown, name: string, roster: SavedRoster) {
   const { steps, proof: proven } = await verifyProof(JSON.stringify(proof), roster);
   const key = `dstack-cluster/deployments/deployments/${name}`;
-  const its = proven?.key.text ?? "another key";
-  if (its !== key) {
-    return { wanted: null, steps: [...steps, failed("deployment", `expected ${key}, got ${its}`)] };
+  const keyText = proven?.key.text ?? "another key";
+  if (keyText !== key) {
+    return {
+      wanted: null,
+      steps: [...steps, failed("deployment", `expected ${key}, got ${keyText}`)],
+    };
   }
   const bytes = Buffer.from(proven?.held?.value.base64 ?? "", "base64");
   const read = readJson(bytes.toString("utf8"), row);
@@ -128,20 +131,20 @@ type ExpectedRun = Held & {
 };
 
 async function examineMember(
-  said: Said,
-  { cluster, standards, ...asked }: ExpectedRun,
+  report: Said,
+  { cluster, standards, ...expected }: ExpectedRun,
 ): Promise<{ readonly steps: readonly StepTaken[]; readonly count: number }> {
-  const member = cluster.members.find(({ id }) => id === said.member);
-  const step = memberName({ slot: member?.slot ?? null, member: said.member });
+  const member = cluster.members.find(({ id }) => id === report.member);
+  const step = memberName({ slot: member?.slot ?? null, member: report.member });
   const refused = (detail: string) => ({ steps: [failed(step, detail)], count: 0 });
-  if ("problem" in said) return refused(said.problem);
+  if ("problem" in report) return refused(report.problem);
   if (member === undefined) return refused("the contract does not list it");
   try {
-    await expectVouched(memberWord("deployments", said.text), { ...said, member }, standards);
+    await expectVouched(memberWord("deployments", report.text), { ...report, member }, standards);
   } catch (error) {
     return refused(reasonOf(error));
   }
-  return judgeWord({ ...said, step }, { cluster, ...asked });
+  return judgeWord({ ...report, step }, { cluster, ...expected });
 }
 
 /** Judges a text that the member's machine vouches for. */
@@ -174,11 +177,12 @@ export function judgeWord(
   }
   const own = runs.filter(({ replica }) => replica.startsWith(`${name}/`));
   const [, digest = ""] = /(sha256:[0-9a-f]{64})$/.exec(image) ?? [];
-  const steps = own.map((its) => {
-    const what = `${its.replica} runs ${its.digests[0] ?? its.image}`;
-    const isImage = its.image === digest || its.digests.some((each) => each.endsWith(`@${digest}`));
+  const steps = own.map((replica) => {
+    const what = `${replica.replica} runs ${replica.digests[0] ?? replica.image}`;
+    const isImage =
+      replica.image === digest || replica.digests.some((each) => each.endsWith(`@${digest}`));
     if (!isImage) return failed(step, `${what}, expected ${image}`);
-    if (its.template === template) return ok(step, what);
+    if (replica.template === template) return ok(step, what);
     return failed(step, `${what} with other settings than are wanted, such as its command`);
   });
   return {

@@ -28,15 +28,15 @@ type Look = () => Promise<readonly string[]>;
 /** @throws UsageError for a port that the deployment does not have */
 export async function forward(
   cluster: Cluster,
-  { name, port: asked }: { readonly name: string; readonly port?: Port },
+  { name, port: requested }: { readonly name: string; readonly port?: Port },
 ): Promise<Pick<Result, "document" | "text" | "rest">> {
   const { ports } = (await deploymentOf(cluster, name)).spec;
-  const port = asked?.port ?? ports[0]?.port;
-  if (port === undefined || ports.every((its) => its.port !== port)) {
-    const all = ports.map((its) => its.port).join(", ") || "none";
+  const port = requested?.port ?? ports[0]?.port;
+  if (port === undefined || ports.every((published) => published.port !== port)) {
+    const all = ports.map((published) => published.port).join(", ") || "none";
     throw new UsageError(`--port: expected one of ${name}'s own, such as 8080:8000; it has ${all}`);
   }
-  const own = asked?.published ?? port;
+  const own = requested?.published ?? port;
   await openFront(own, () => urlsOf(cluster, name, port));
   const address = `${host}:${own}`;
   return {
@@ -48,11 +48,13 @@ export async function forward(
 
 /** The URLs at which healthy replicas serve that port of their containers. */
 async function urlsOf({ call }: Pick<Cluster, "call">, name: string, port: number) {
-  const asked = { params: { name }, consistency: "local", timeoutMs: reachMs } as const;
-  const { replicas } = await call("GET /api/v1/deployments/:name", asked);
+  const options = { params: { name }, consistency: "local", timeoutMs: reachMs } as const;
+  const { replicas } = await call("GET /api/v1/deployments/:name", options);
   return replicas
     .filter(({ state }) => state === "healthy")
-    .flatMap(({ urls }) => urls.flatMap((its) => (its.port === port ? its.url : [])));
+    .flatMap(({ urls }) =>
+      urls.flatMap((published) => (published.port === port ? published.url : [])),
+    );
 }
 
 /**

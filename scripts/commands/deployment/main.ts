@@ -28,7 +28,9 @@ export async function deployImage(args: readonly string[]): Promise<Result> {
   const { image, timeout, url, token, rpc, contract, dataDir, ...given } = parseImageOptions(args);
   const wanted = await wantedOf(image, given);
   const where = { url, token, rpc, contract };
-  const known = Object.fromEntries(Object.entries(where).filter(([, its]) => its !== undefined));
+  const known = Object.fromEntries(
+    Object.entries(where).filter(([, value]) => value !== undefined),
+  );
   const cluster = openCluster({ ...known, dataDir });
   return { exitCode: exitCodes.done, ...(await plainly(deploy(cluster, wanted, timeout))) };
 }

@@ -52,19 +52,19 @@ async function specOf(cluster: Pick<Cluster, "call">, name: string) {
   }
 }
 
-function keptOf(before: DeploymentSpec, said: Said): readonly string[] {
+function keptOf(before: DeploymentSpec, given: Said): readonly string[] {
   const usual = fieldsOf(deploymentSpec.parse({ image: before.image }));
-  const anew = fieldsOf(said);
+  const anew = fieldsOf(given);
   return [...fieldsOf(before)].flatMap(([field, value]) =>
     anew.has(field) || isDeepStrictEqual(value, usual.get(field)) ? [] : field,
   );
 }
 
 /** Fields by names such as `resources.cpu`. */
-function fieldsOf(its: Said): ReadonlyMap<string, unknown> {
+function fieldsOf(given: Said): ReadonlyMap<string, unknown> {
   const isGroup = (field: string) => groups.some((group) => group === field);
   return new Map(
-    Object.entries(its).flatMap(([field, value]): [string, unknown][] =>
+    Object.entries(given).flatMap(([field, value]): [string, unknown][] =>
       isGroup(field)
         ? Object.entries(value ?? {}).map(([inner, each]) => [`${field}.${inner}`, each])
         : [[field, value]],

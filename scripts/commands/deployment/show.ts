@@ -5,9 +5,9 @@ import { isDone, memberName, type Named, type Replica, type Shown } from "./wait
 
 export function listText(all: readonly Shown[]): string {
   if (all.length === 0) return "Nothing is to run.";
-  const rows = all.map((its) => {
-    const { name, spec, waiting, urls } = its;
-    return [name, healthyOf(its), spec.image, waiting ?? urls.join(" ")];
+  const rows = all.map((deployment) => {
+    const { name, spec, waiting, urls } = deployment;
+    return [name, healthyOf(deployment), spec.image, waiting ?? urls.join(" ")];
   });
   return columns([["name", "healthy", "image", ""], ...rows]).join("\n");
 }
@@ -46,8 +46,8 @@ export function textOf(shown: Shown): string {
 /** In the console's words. */
 function stateOf(replica: Replica, spec: Shown["spec"]): string {
   const { state, exitCode } = replica;
-  const said = isDone(replica, spec) ? "done" : state;
-  return exitCode === null ? said : `${said}, exit code ${exitCode}`;
+  const shown = isDone(replica, spec) ? "done" : state;
+  return exitCode === null ? shown : `${shown}, exit code ${exitCode}`;
 }
 
 export async function eventsOf({ call }: Cluster, name: string) {
@@ -66,8 +66,8 @@ export function planText(plan: {
   readonly waiting: string | null;
 }): string {
   const lines = [
-    ...plan.start.map((its) => `start one at ${memberName(its)}`),
-    ...plan.stop.map((its) => `stop ${its.id} at ${memberName(its)}`),
+    ...plan.start.map((replica) => `start one at ${memberName(replica)}`),
+    ...plan.stop.map((replica) => `stop ${replica.id} at ${memberName(replica)}`),
     ...(plan.waiting === null ? [] : [`waiting: ${plan.waiting}`]),
   ];
   return lines.length === 0 ? "Nothing would be started or stopped." : lines.join("\n");

@@ -61,7 +61,7 @@ export async function untilGone(
   for (;;) {
     const all = JSON.parse(await text("/containers?all=1")) as readonly Replica[];
     // Members that are away end their replicas when they are back.
-    const left = all.filter((its) => its.deployment === name && its.state !== "lost");
+    const left = all.filter((replica) => replica.deployment === name && replica.state !== "lost");
     if (left.length === 0) return;
     if (performance.now() - beganMs > timeoutMs) {
       throw new Error(`${name} is removed, and still ends: ${left.map(lineOf).join("; ")}`);
@@ -76,14 +76,17 @@ function isAsWanted({ spec, replicas, generation }: Shown): boolean {
   return isNew && wanted.length === spec.replicas;
 }
 
-const isWell = (its: Replica, spec: Shown["spec"]): boolean =>
-  its.state === "healthy" || isDone(its, spec);
+const isWell = (replica: Replica, spec: Shown["spec"]): boolean =>
+  replica.state === "healthy" || isDone(replica, spec);
 
 /** Why it is not as wanted, if anybody has given a reason. */
 function whyOf({ spec, replicas, generation, waiting }: Shown): string | null {
   const ailing = replicas.find(
-    (its) =>
-      its.wanted && its.generation === generation && its.reason !== null && !isWell(its, spec),
+    (replica) =>
+      replica.wanted &&
+      replica.generation === generation &&
+      replica.reason !== null &&
+      !isWell(replica, spec),
   );
   return ailing === undefined ? waiting : lineOf(ailing);
 }
@@ -102,12 +105,12 @@ function failureOf(
 ): string | null {
   if (image === null && waiting !== null && waitedMs > resolvingMsMax) return waiting;
   const failed = replicas.find(
-    (its) =>
-      its.generation === generation &&
-      its.wanted &&
-      its.state === "exited" &&
-      !isDone(its, spec) &&
-      (its.restarts >= restartsMax || spec.policy.restart === "never"),
+    (replica) =>
+      replica.generation === generation &&
+      replica.wanted &&
+      replica.state === "exited" &&
+      !isDone(replica, spec) &&
+      (replica.restarts >= restartsMax || spec.policy.restart === "never"),
   );
   return failed === undefined ? null : lineOf(failed);
 }
@@ -117,8 +120,8 @@ const linesOf = ({ waiting, replicas }: Shown): readonly string[] => [
   ...(waiting === null ? [] : [`waiting: ${waiting}`]),
 ];
 
-function lineOf({ id, state, reason, ...its }: Replica): string {
-  return `${id} at ${memberName(its)}: ${reason === null ? state : `${state}, ${reason}`}`;
+function lineOf({ id, state, reason, ...rest }: Replica): string {
+  return `${id} at ${memberName(rest)}: ${reason === null ? state : `${state}, ${reason}`}`;
 }
 
 /** The member's slot, as elsewhere; its wallet if it is no longer on the contract. */

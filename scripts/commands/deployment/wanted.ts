@@ -79,24 +79,24 @@ export async function wantedOf(image: string | undefined, given: Given): Promise
   const { replicas, env, health, egress, writable, command, registryAuth } = rest;
   const { atMostOnce, restart } = rest;
   const before = file === undefined ? {} : await specIn(file);
-  const its = {
+  const flags = {
     ...before,
-    ...said({ image, name, replicas, env, health, egress, writable, command }),
-    ...said({ ports: port, capabilities: capability }),
-    ...group("resources", before.resources, said({ cpu, memoryMb: memory })),
-    ...group("policy", before.policy, said({ atMostOnce, restart })),
+    ...withoutUndefined({ image, name, replicas, env, health, egress, writable, command }),
+    ...withoutUndefined({ ports: port, capabilities: capability }),
+    ...group("resources", before.resources, withoutUndefined({ cpu, memoryMb: memory })),
+    ...group("policy", before.policy, withoutUndefined({ atMostOnce, restart })),
   };
   const chosen = image ?? before.image;
   if (chosen === undefined) throw new UsageError("expected an image, or --file with one");
-  const { name: called = nameFor(chosen), ...fields } = { ...its, image: chosen };
+  const { name: called = nameFor(chosen), ...fields } = { ...flags, image: chosen };
   return { name: called, said: fields as Said, secrets: secret, login: registryAuth };
 }
 
-const said = (its: object): object =>
-  Object.fromEntries(Object.entries(its).filter(([, value]) => value !== undefined));
+const withoutUndefined = (fields: object): object =>
+  Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined));
 
-function group(name: string, before: object = {}, its: object = {}): object {
-  const both = { ...before, ...its };
+function group(name: string, before: object = {}, changes: object = {}): object {
+  const both = { ...before, ...changes };
   return Object.keys(both).length === 0 ? {} : { [name]: both };
 }
 

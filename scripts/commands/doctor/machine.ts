@@ -26,8 +26,8 @@ export async function lookAtAgent(
   contract: Address,
 ): Promise<readonly Diagnosis[]> {
   const { appId, instanceId, composeHash } = await guestAgent(endpoint).info();
-  const told = `instance ${instanceId}, compose hash ${composeHash}`;
-  if (`0x${appId}` === contract) return [well("guest agent", told)];
+  const summary = `instance ${instanceId}, compose hash ${composeHash}`;
+  if (`0x${appId}` === contract) return [well("guest agent", summary)];
   const remedy = `deploy the CVM with the app id ${contract.slice(2)}`;
   return [ill("guest agent", `it is of the app ${appId}, not of the contract's`, remedy)];
 }

@@ -32,8 +32,8 @@ export async function findTarget(folder: string, environment: Environment): Prom
   const { values, contract } = deployment;
   // Each member has its own addresses, which are in the contract.
   const addresses = { ENDPOINT: "https://node.example", PEER_ENDPOINT: "node.example:443" };
-  const said = { ...values, ...addresses, RPC_KEYS, CONTRACT_ADDRESS: contract ?? "" };
-  return { config: configOf(said, `${folder} (API keys: RPC_KEYS in node1.env)`), deployment };
+  const variables = { ...values, ...addresses, RPC_KEYS, CONTRACT_ADDRESS: contract ?? "" };
+  return { config: configOf(variables, `${folder} (API keys: RPC_KEYS in node1.env)`), deployment };
 }
 
 function configOf(environment: Environment, place: string): Config {

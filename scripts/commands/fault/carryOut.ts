@@ -224,7 +224,7 @@ async function heal({ cluster, before }: Scene): Promise<void> {
   await agents.bringBack();
   if (before.head === null) await chain.start();
   await chain.setBlockTime(chain.blockTimeSeconds);
-  await cluster.letGo();
+  await cluster.releaseLevers();
   await clones.endAll();
   for (const number of numbersThat("paused", before)) await nodes.resume(number);
   // Clone and original may have replaced one another until neither was started again.

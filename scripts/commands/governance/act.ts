@@ -46,15 +46,15 @@ export async function act(
     return await signBallot({ id: await idBy(act.id, at), side: act.side }, at, signs);
   }
   if (act.kind === "carry" && act.wait) {
-    const its = await idBy(act.id, at);
-    return await carryThrough(its, at, {
+    const proposalId = await idBy(act.id, at);
+    return await carryThrough(proposalId, at, {
       mine: async () => (isDevelopment ? await mine(rpc) : undefined),
       send: (step, isAgreed) =>
         confirmAndSend(
           rpc,
           [step],
           { signer: signs, price, yes: yes || isAgreed },
-          { id: String(its) },
+          { id: String(proposalId) },
         ),
     });
   }

@@ -7,8 +7,11 @@ import type { Place } from "../job/open.ts";
 type Whose = Partial<SignerOptions> & { readonly governance?: string };
 
 /** @returns the options after a command's own arguments; a key in the endpoint's URL is left out */
-export function optionsText({ rpc, dataDir }: Pick<Place, "rpc" | "dataDir">, its: Whose): string {
-  const { governance, account, keystore, ledger, trezor, unlocked } = its;
+export function optionsText(
+  { rpc, dataDir }: Pick<Place, "rpc" | "dataDir">,
+  whose: Whose,
+): string {
+  const { governance, account, keystore, ledger, trezor, unlocked } = whose;
   const isLocal = rpc === undefined;
   const values = {
     "data-dir": isLocal && dataDir !== ".cluster" ? dataDir : undefined,

@@ -59,7 +59,7 @@ const units = [
 
 /** Uses the largest unit of which there are nearly two or more: a wait of two days soon lacks a second. */
 export function lengthText(seconds: number): string {
-  const [name, size] = units.find(([, its]) => seconds >= 1.9 * its) ?? ["second", 1];
+  const [name, size] = units.find(([, length]) => seconds >= 1.9 * length) ?? ["second", 1];
   const count = Math.ceil(seconds / size);
   return `${count} ${name}${count === 1 ? "" : "s"}`;
 }

@@ -64,10 +64,10 @@ export async function signBallot(
   const { governor } = at.parts;
   const nonce = String(await ask(at.rpc, governor, functions.ballotNonce, voter));
   const chainId = Number(await hexAnswer(at.rpc, "eth_chainId", []));
-  const its = { proposal: String(id), side, voter, nonce };
-  const signature = await signer.signTyped(ballotToSign({ chainId, governor }, its));
+  const vote = { proposal: String(id), side, voter, nonce };
+  const signature = await signer.signTyped(ballotToSign({ chainId, governor }, vote));
   complain(`It is void once another ballot of ${voter} was brought: sign one after the other.`);
-  const document = { chainId, governor, ...its, signature };
+  const document = { chainId, governor, ...vote, signature };
   return { exitCode: exitCodes.done, document, text: JSON.stringify(document, null, 2) };
 }
 
@@ -86,10 +86,10 @@ export async function casting(
     );
   }
   const { chainId, governor, proposal, side, voter, signature } = read.value;
-  const its = Number(await hexAnswer(at.rpc, "eth_chainId", []));
-  if (chainId !== its || governor !== at.parts.governor) {
+  const actual = Number(await hexAnswer(at.rpc, "eth_chainId", []));
+  if (chainId !== actual || governor !== at.parts.governor) {
     throw new UsageError(
-      `${file} is for the governor ${governor} on chain ${chainId}: expected ${at.parts.governor} on chain ${its}`,
+      `${file} is for the governor ${governor} on chain ${chainId}: expected ${at.parts.governor} on chain ${actual}`,
     );
   }
   if (!(await isSigned(read.value, at))) {
@@ -107,15 +107,15 @@ export async function casting(
       `${file}: its nonce is already used, by another ballot of ${voter}: sign again, by \`governance vote --sign\``,
     );
   }
-  const said = [id, sides.indexOf(side), voter, signature] as const;
-  const data = AbiFunction.encodeData(functions.castVoteBySig, said);
+  const args = [id, sides.indexOf(side), voter, signature] as const;
+  const data = AbiFunction.encodeData(functions.castVoteBySig, args);
   return { id, step: stepOf(`bring ${voter}'s vote: ${side}`, governor, data, gas.cast) };
 }
 
 /** Checks a signature as the governor does: a contract says itself what it signed (ERC-1271). */
-async function isSigned(its: z.output<typeof ballot>, { rpc }: Governed): Promise<boolean> {
-  const { voter, signature } = its;
-  const typed: TypedData.encode.Value = ballotToSign(its, its);
+async function isSigned(vote: z.output<typeof ballot>, { rpc }: Governed): Promise<boolean> {
+  const { voter, signature } = vote;
+  const typed: TypedData.encode.Value = ballotToSign(vote, vote);
   if (!(await hasCode(rpc, voter))) return signerOf(typed, signature) === voter;
   const hash = TypedData.getSignPayload(typed);
   const answer = await ask(rpc, voter, isValidSignature, hash, signature).catch(() => null);

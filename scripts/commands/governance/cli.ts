@@ -90,8 +90,12 @@ function commandFor(decide: (task: Task) => void): Command {
   const governance = withCluster(unnamed)
     .argument("[address]", "of the ClusterGovernance (default: the local cluster's)", address)
     .option("--replace", "has members forget another governance for it without asking", false)
-    .action((its: string | undefined, { replace }: Pick<Following, "replace">) =>
-      decide({ kind: "follow", replace, ...(its !== undefined && { governance: its }) }),
+    .action((governance: string | undefined, { replace }: Pick<Following, "replace">) =>
+      decide({
+        kind: "follow",
+        replace,
+        ...(governance !== undefined && { governance: governance }),
+      }),
     );
   addLooks(governance, decide);
   const act = (name: string, about: string) => actOf(governance, name, about);
@@ -108,14 +112,14 @@ function addLooks(governance: Command, decide: (task: Task) => void): void {
     .command("list")
     .description("show proposals of the last month, parameters and stakes")
     .option(...whose, address)
-    .action((its: Whose) => decide({ kind: "look", look: { kind: "list" }, ...its }));
+    .action((given: Whose) => decide({ kind: "look", look: { kind: "list" }, ...given }));
   governance
     .command("show")
     .description("show what a proposal does and how its vote stands, or what an account has")
     .argument("<id or address>", "of a proposal, as much as no other begins with", shown)
     .option(...whose, address)
-    .action((what: string, its: Whose) =>
-      decide({ kind: "look", look: { kind: "show", what }, ...its }),
+    .action((what: string, given: Whose) =>
+      decide({ kind: "look", look: { kind: "show", what }, ...given }),
     );
 }
 
@@ -157,8 +161,8 @@ function addVotes(acting: Acting, decide: (task: Task) => void): void {
     )
     .option("--why <text>", "for those who vote", "")
     .option("--proposer <address>", "who will send it, with --calldata: nobody else can", address)
-    .action((values: Proposing["values"] = {}, its: Signing & Omit<Proposing, "values">) => {
-      const { why, proposer, call = [], ...signing } = its;
+    .action((values: Proposing["values"] = {}, given: Signing & Omit<Proposing, "values">) => {
+      const { why, proposer, call = [], ...signing } = given;
       const by = proposer !== undefined && { proposer };
       decide({ kind: "act", act: { kind: "propose", values, call, why, ...by }, signing });
     });
@@ -167,8 +171,8 @@ function addVotes(acting: Acting, decide: (task: Task) => void): void {
     .argument("<id>", ofProposal, proposalId)
     .argument("<side>", sides.join(", "), side)
     .option("--sign", "sends nothing: prints a ballot that anybody can `cast`, and pay for", false)
-    .action((id: string, chosen: Side, its: Signing & { readonly sign: boolean }) => {
-      const { sign, ...signing } = its;
+    .action((id: string, chosen: Side, given: Signing & { readonly sign: boolean }) => {
+      const { sign, ...signing } = given;
       decide({ kind: "act", act: { kind: "vote", id, side: chosen, sign }, signing });
     });
   acting("cast", "bring a vote that another account has signed")
@@ -179,8 +183,8 @@ function addVotes(acting: Acting, decide: (task: Task) => void): void {
   acting("carry", "have done what a vote has carried, or queue it for that")
     .argument("<id>", ofProposal, proposalId)
     .option("--wait", "waits for the vote's end and the delay, and does both", false)
-    .action((id: string, its: Signing & { readonly wait: boolean }) => {
-      const { wait, ...signing } = its;
+    .action((id: string, given: Signing & { readonly wait: boolean }) => {
+      const { wait, ...signing } = given;
       decide({ kind: "act", act: { kind: "carry", id, wait }, signing });
     });
 }

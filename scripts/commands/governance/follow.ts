@@ -69,9 +69,9 @@ export async function follow(
 
 /** Members read events from their own endpoints, so they would never hear of those on another chain. */
 async function requireChainOf({ chainId, contract }: Domain, rpc: Endpoint): Promise<void> {
-  const its = Number(await hexAnswer(rpc, "eth_chainId", []));
-  if (its !== chainId) {
-    throw new UsageError(`${rpc.name} is of chain ${its}: expected the cluster's, ${chainId}`);
+  const actual = Number(await hexAnswer(rpc, "eth_chainId", []));
+  if (actual !== chainId) {
+    throw new UsageError(`${rpc.name} is of chain ${actual}: expected the cluster's, ${chainId}`);
   }
   if (await hasCode(rpc, contract as `0x${string}`)) return;
   throw new UsageError(
@@ -89,7 +89,7 @@ async function followJobBook({ contract }: Domain, rpc: Endpoint, call: Call): P
 /** Finds sources with the wanted names that have other contracts or settings. Their names must be free first. */
 async function othersThan(wanted: readonly Wanted[], call: Call) {
   const all = await Promise.all(
-    wanted.map(async (its) => ({ ...its, known: await sourceNow(its.name, call) })),
+    wanted.map(async (source) => ({ ...source, known: await sourceNow(source.name, call) })),
   );
   return all.flatMap(({ name, source, known }) => {
     if (known === null) return [];

@@ -96,16 +96,16 @@ export async function proposalsOf(
 }
 
 function proposalIn(args: unknown): Proposal {
-  const { proposalId: id, targets, values, calldatas, ...its } = created.parse(args);
+  const { proposalId: id, targets, values, calldatas, ...rest } = created.parse(args);
   const calls = targets.map((to, at) => ({
     to,
     value: values[at] ?? 0n,
     data: calldatas[at] ?? "0x",
   }));
-  const { voteStart: startsAt, voteEnd: endsAt } = its;
-  const proposer = its.proposer.toLowerCase();
-  const descriptionHash = Hash.keccak256(Hex.fromString(its.description));
-  const description = its.description.replace(proposerMark(proposer), "");
+  const { voteStart: startsAt, voteEnd: endsAt } = rest;
+  const proposer = rest.proposer.toLowerCase();
+  const descriptionHash = Hash.keccak256(Hex.fromString(rest.description));
+  const description = rest.description.replace(proposerMark(proposer), "");
   return { id, proposer, description, descriptionHash, calls, startsAt, endsAt };
 }
 

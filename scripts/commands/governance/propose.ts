@@ -37,18 +37,18 @@ const functions = {
  * @throws UsageError for calls that cannot be made; Error if the account may not propose them
  */
 export async function proposing(
-  its: Proposing,
+  given: Proposing,
   at: Governed,
   account: Address | null,
 ): Promise<{ readonly id: bigint; readonly step: Step }> {
-  const proposer = proposerOf(its, account);
-  const calls = [...(await settings(its.values, at)), ...(await callsIn(its.call))];
+  const proposer = proposerOf(given, account);
+  const calls = [...(await settings(given.values, at)), ...(await callsIn(given.call))];
   if (calls.length === 0) throw new UsageError("expected NAME=value, or --call: what to propose");
   await requirePossible(calls, at);
   await requireVotes(proposer, at);
 
-  const numbers = Object.entries(its.values).map((each) => each.join(" = "));
-  const why = its.why || [...numbers, ...signaturesIn(its.call)].join(", ");
+  const numbers = Object.entries(given.values).map((each) => each.join(" = "));
+  const why = given.why || [...numbers, ...signaturesIn(given.call)].join(", ");
   const description = why + proposerMark(proposer);
   const actions = [
     calls.map(({ to }) => to),
@@ -89,13 +89,15 @@ async function settings(values: Proposing["values"], { rpc, parts }: Governed): 
   const to = parts.clusterparams;
   const all = await ask(rpc, to, functions.parameters);
   return Object.entries(values).map(([name, value]) => {
-    const its = all.find((one) => one.name === name)?.its;
-    if (its === undefined) {
+    const parameter = all.find((one) => one.name === name)?.its;
+    if (parameter === undefined) {
       const names = all.map((one) => one.name).join(", ");
       throw new UsageError(`there is no parameter ${name}: expected one of ${names}`);
     }
-    if (value < its.least || value > its.most) {
-      throw new UsageError(`${name}=${value}: expected a value from ${its.least} to ${its.most}`);
+    if (value < parameter.least || value > parameter.most) {
+      throw new UsageError(
+        `${name}=${value}: expected a value from ${parameter.least} to ${parameter.most}`,
+      );
     }
     return { to, value: 0n, data: AbiFunction.encodeData(functions.set, [name, value]) };
   });

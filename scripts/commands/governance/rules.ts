@@ -32,17 +32,17 @@ type Bounds = { readonly least: bigint; readonly most: bigint };
 export async function faultIn({ to, data }: Call, at: Governed): Promise<string | null> {
   const selector = data.slice(0, 10);
   const known = to === at.parts.governor ? changes : [updateDelay];
-  const its = known.find((item) => AbiFunction.getSelector(item) === selector);
-  if (its === undefined) {
+  const called = known.find((item) => AbiFunction.getSelector(item) === selector);
+  if (called === undefined) {
     if (to !== at.parts.governor) return null;
     return `the governor has no function ${selector} that changes anything: expected one as 'setProposalGuardian(address)'`;
   }
-  const bounds = await boundsOf(its.name, at);
+  const bounds = await boundsOf(called.name, at);
   if (bounds === null) return null;
-  const [value] = [AbiFunction.decodeData(its, data as Address) as unknown].flat();
+  const [value] = [AbiFunction.decodeData(called, data as Address) as unknown].flat();
   const given = BigInt(value as bigint | number);
   if (given >= bounds.least && given <= bounds.most) return null;
-  return `${its.name} ${given}: expected a value from ${bounds.least} to ${bounds.most}`;
+  return `${called.name} ${given}: expected a value from ${bounds.least} to ${bounds.most}`;
 }
 
 /** null: the setting has no bounds. Times are in seconds. */

@@ -58,14 +58,14 @@ async function list(at: Governed): Promise<Result> {
   const now = await chainTime(rpc);
   const proposals = await Promise.all((await proposalsOf(at)).map((one) => standingOf(one, at)));
   const named = await ask(rpc, parts.clusterparams, views.parameters);
-  const parameters = named.map(({ name, its }) => ({ name, ...its }));
+  const parameters = named.map(({ name, its: bounded }) => ({ name, ...bounded }));
   const supply = await ask(rpc, parts.clustertoken, views.supply);
   const staked = await ask(rpc, parts.staking, views.staked);
-  const rows = proposals.map((its) => [
-    `  ${its.id.slice(0, idDigits)}`,
-    `${its.phase}${timeText(its, now)}`,
-    votesText(its),
-    printable(its.description),
+  const rows = proposals.map((proposal) => [
+    `  ${proposal.id.slice(0, idDigits)}`,
+    `${proposal.phase}${timeText(proposal, now)}`,
+    votesText(proposal),
+    printable(proposal.description),
   ]);
   const numbers = parameters.map(({ name, value, least, most }) => [
     `  ${name}`,
@@ -82,16 +82,16 @@ async function list(at: Governed): Promise<Result> {
 }
 
 async function showProposal(proposal: Proposal, at: Governed): Promise<Result> {
-  const its = await standingOf(proposal, at);
+  const standing = await standingOf(proposal, at);
   const calls = proposal.calls.map(callText);
   const text = [
-    `Proposal ${its.id}, by ${its.proposer}: ${its.phase}${timeText(its, await chainTime(at.rpc))}`,
+    `Proposal ${standing.id}, by ${standing.proposer}: ${standing.phase}${timeText(standing, await chainTime(at.rpc))}`,
     // Each takes one line, whatever was written, so that no text can pass for a call.
-    printable(its.description),
+    printable(standing.description),
     ...calls.map((call) => `  ${printable(call)}`),
-    votesText(its),
+    votesText(standing),
   ].join("\n");
-  return { exitCode: exitCodes.done, document: its, text };
+  return { exitCode: exitCodes.done, document: standing, text };
 }
 
 async function showAccount(account: Address, { rpc, parts }: Governed): Promise<Result> {
@@ -114,15 +114,15 @@ async function showAccount(account: Address, { rpc, parts }: Governed): Promise<
 
 type Standing = Awaited<ReturnType<typeof standingOf>>;
 
-async function standingOf({ id, ...its }: Proposal, at: Governed) {
+async function standingOf({ id, ...rest }: Proposal, at: Governed) {
   const { rpc, parts } = at;
   const phase = await phaseOf(id, at);
   const [against, supporting, abstain] = await ask(rpc, parts.governor, views.votes, id);
   // The quorum depends on the stakes when the vote began. Until then the contract has no answer.
-  const hasBegun = its.startsAt < (await chainTime(rpc));
-  const quorum = hasBegun ? await ask(rpc, parts.governor, views.quorum, its.startsAt) : null;
+  const hasBegun = rest.startsAt < (await chainTime(rpc));
+  const quorum = hasBegun ? await ask(rpc, parts.governor, views.quorum, rest.startsAt) : null;
   const votes = { for: supporting, against, abstain };
-  return { id: `${id}`, ...its, phase, votes, quorum };
+  return { id: `${id}`, ...rest, phase, votes, quorum };
 }
 
 function timeText({ phase, startsAt, endsAt }: Standing, now: number): string {

@@ -12,22 +12,22 @@ import { findJobAddresses } from "../../testbed/chain/jobBook.ts";
 import { bookEvents } from "../job/book.ts";
 
 /** The events of each contract, by the names of their sources. */
-const told = {
+const followedEvents = {
   clustertoken: eventsIn(clusterTokenAbi),
   staking: eventsIn(clusterStakingAbi),
   governor: eventsIn(clusterGovernorAbi),
   clusterparams: eventsIn(clusterParamsAbi),
   timelock: timelockEvents,
 };
-export type Source = keyof typeof told;
-export const sources = Object.keys(told) as readonly Source[];
+export type Source = keyof typeof followedEvents;
+export const sources = Object.keys(followedEvents) as readonly Source[];
 
 function eventsIn<Item extends { readonly type: string }>(abi: readonly Item[]): readonly Item[] {
   return abi.filter(({ type }) => type === "event");
 }
 
 /** An event as text, or from an ABI. */
-type Told = string | { readonly type: string; readonly name?: string };
+type EventField = string | { readonly type: string; readonly name?: string };
 
 /** Contracts of earlier releases never emit these, and are followed without them. */
 const laterEvents = new Set([
@@ -38,7 +38,7 @@ const laterEvents = new Set([
 ]);
 
 export function sourceOf(parts: GovernanceParts, name: Source, isEarlier = false) {
-  const all: readonly Told[] = told[name];
+  const all: readonly EventField[] = followedEvents[name];
   const events = all.filter(
     (event) => !isEarlier || typeof event === "string" || !laterEvents.has(event.name ?? ""),
   );

@@ -73,12 +73,12 @@ export async function carrying(beginning: string, at: Governed): Promise<Step> {
     calls.map(({ data }) => data),
     descriptionHash,
   ] as const;
-  const [what, its] =
+  const [what, count] =
     phase === "carried"
       ? (["queue it, to be done after the delay", functions.queue] as const)
       : (["have it done", functions.execute] as const);
   const cost = gas.carry + callGas * BigInt(calls.length);
-  return stepOf(what, governor, AbiFunction.encodeData(its, args), cost);
+  return stepOf(what, governor, AbiFunction.encodeData(count, args), cost);
 }
 
 /** Seconds until a queued proposal can be executed. */

@@ -40,8 +40,8 @@ export function accountOf(privateKey: string, rpc: Endpoint): Account {
     address,
     balance: () => number("eth_getBalance", [address, "latest"]),
     async send(purpose, { to, data, value = 0n }) {
-      const asked = { from: address, to, data, value: Hex.fromNumber(value) };
-      const gas = await number("eth_estimateGas", [asked]).catch((error: unknown) => {
+      const transaction = { from: address, to, data, value: Hex.fromNumber(value) };
+      const gas = await number("eth_estimateGas", [transaction]).catch((error: unknown) => {
         const reverted = error instanceof RpcRefusal ? error.revertData : null;
         const reason = reverted === null ? reasonOf(error) : revertText(reverted, refusals);
         throw new Error(`cannot ${purpose}: ${reason}`, { cause: error });

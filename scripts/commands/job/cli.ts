@@ -75,7 +75,7 @@ function commandFor(decide: (task: Task) => void): Command {
     .command("reputation")
     .description("create, on any chain, the contract that the cluster tells how workers did")
     .option("--owner <address>", "who may name another writer (default: who pays)", address)
-    .action((its: { owner?: string }) => decide({ kind: "reputation", ...its }));
+    .action((given: { owner?: string }) => decide({ kind: "reputation", ...given }));
   return job;
 }
 
@@ -106,7 +106,7 @@ function addVerdicts(job: Command, decide: (task: Task) => void): void {
     .description("say how it is, who has it, what it printed, and until when to look at its result")
     .argument("<id>", about, jobId)
     .option("--dir <folder>", "where to write the files of its result, by their CIDs", folder)
-    .action((id: string, its: { dir?: string }) => decide({ kind: "show", id, ...its }));
+    .action((id: string, given: { dir?: string }) => decide({ kind: "show", id, ...given }));
   job
     .command("confirm")
     .description("say that the result is good: the worker may be paid")

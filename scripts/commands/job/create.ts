@@ -9,7 +9,8 @@ export async function create(
   what: string,
   { address, data }: Creation,
 ): Promise<void> {
-  const isThere = async (its: string) => (await rpc.call("eth_getCode", [its, "latest"])) !== "0x";
+  const isThere = async (account: string) =>
+    (await rpc.call("eth_getCode", [account, "latest"])) !== "0x";
   if (await isThere(address)) return;
   if (!(await isThere(factory))) {
     throw new Error(`this chain has no contract at ${factory}: expected the usual factory`);

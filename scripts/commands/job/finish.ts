@@ -55,16 +55,16 @@ export async function finish(
         throw new Error(`${id}: its contract refunds the creator ${when}`, { cause });
       });
     }
-    const its = { whose: creator, token };
-    if ((await creditIn(rpc, book, its)) > 0n) await claim(account, book, its);
+    const owed = { whose: creator, token };
+    if ((await creditIn(rpc, book, owed)) > 0n) await claim(account, book, owed);
     return { paid: creator, outcome: "refunded" };
   }
   // The job's worker may have settled it first.
   if (chain.closedIn === null) await settle(account, book, { id, worker, proof });
   const paid = worker ?? creator;
   for (const whose of outcome === "halved" ? [paid, creator] : [paid]) {
-    const its = { whose, token };
-    if ((await creditIn(rpc, book, its)) > 0n) await claim(account, book, its);
+    const owed = { whose, token };
+    if ((await creditIn(rpc, book, owed)) > 0n) await claim(account, book, owed);
   }
   return { paid, outcome };
 }

@@ -62,8 +62,8 @@ async function bookFollowedBy(market: Market): Promise<string | null> {
   return job?.chain?.book ?? null;
 }
 
-async function answerOf<Answer>(asked: Promise<Answer>): Promise<Answer | null> {
-  return await asked.catch((error: unknown) => {
+async function answerOf<Answer>(pending: Promise<Answer>): Promise<Answer | null> {
+  return await pending.catch((error: unknown) => {
     if (error instanceof RefusedError) return null;
     throw error;
   });

@@ -61,9 +61,9 @@ export async function post(
 ): Promise<Posted> {
   const { market, account, book } = parts;
   const files = await filesOf(wanted);
-  const asked = await descriptionOf(parts, wanted, files);
-  const { deadline, reviewSeconds, inputs } = asked;
-  const text = sortedJson(asked);
+  const body = await descriptionOf(parts, wanted, files);
+  const { deadline, reviewSeconds, inputs } = body;
+  const text = sortedJson(body);
   const { error } = complete(description).safeParse(JSON.parse(text));
   if (error !== undefined) throw new UsageError(z.prettifyError(error));
   await follow(market, book);
@@ -83,7 +83,7 @@ export async function post(
     await untilKnown(market, id);
     await bring(parts, id, files);
     say(`${files.all.size} files are kept by the members, by their CIDs`);
-    await market.ask("POST /api/v1/jobs/:id/description", { params: { id }, body: asked });
+    await market.ask("POST /api/v1/jobs/:id/description", { params: { id }, body: body });
   } catch (error) {
     const wayOut = `"job cancel ${id}" calls it off`;
     throw new Error(`${id} is funded, and no worker can begin: ${reasonOf(error)}; ${wayOut}`, {
@@ -173,10 +173,10 @@ async function follow(market: Market, address: string): Promise<void> {
   const params = { name: "jobbook" };
   try {
     const route = "GET /api/v1/events/sources/:name";
-    const its = await market.ask<{ readonly address: string }>(route, { params });
-    if (its.address === address) return;
+    const source = await market.ask<{ readonly address: string }>(route, { params });
+    if (source.address === address) return;
     throw new Error(
-      `the cluster follows the jobs of ${its.address}, not of ${address}: expected an operator to delete ` +
+      `the cluster follows the jobs of ${source.address}, not of ${address}: expected an operator to delete ` +
         "/api/v1/events/sources/jobbook, once nobody has money in the old one",
     );
   } catch (error) {

@@ -55,7 +55,7 @@ export async function look(
   const route = "GET /api/v1/jobs/:id/output";
   const output = await market
     .ask<{ readonly output: string }>(route, { params: { id } })
-    .then((its) => its.output)
+    .then((answer) => answer.output)
     .catch((error: unknown) => {
       if (error instanceof RefusedError && error.status === 404) return null;
       throw error;

@@ -86,8 +86,8 @@ function checkQuorum(counted: number, { members, mandate, block }: SavedRoster):
   // A quorum of the members registered so far proves nothing.
   if (mandate === 0) return failed("quorum", "the contract's mandate 1 has not begun");
   const needed = quorumSize(members.length);
-  const of = `of ${members.length} members signed, ${needed} are needed`;
-  const detail = `${counted} ${of}; roster of mandate ${mandate} at block ${block.number}`;
+  const summary = `of ${members.length} members signed, ${needed} are needed`;
+  const detail = `${counted} ${summary}; roster of mandate ${mandate} at block ${block.number}`;
   return counted >= needed ? ok("quorum", detail) : failed("quorum", detail);
 }
 

@@ -31,8 +31,11 @@ export type ProofVerdict = Verdict & { readonly proof: Proof | null };
 const callTimeoutMs = 10_000;
 
 /** @throws Error when the chain does not answer, or the address holds no membership contract */
-export function rosterOf(of: { readonly rpc: string; readonly contract: string }): Promise<Roster> {
-  return readRoster(rpcEndpoint(of.rpc, 0, callTimeoutMs), of.contract);
+export function rosterOf(cluster: {
+  readonly rpc: string;
+  readonly contract: string;
+}): Promise<Roster> {
+  return readRoster(rpcEndpoint(cluster.rpc, 0, callTimeoutMs), cluster.contract);
 }
 
 /** @param text as the client's `receipt` returns it */

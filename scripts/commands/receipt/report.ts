@@ -71,7 +71,7 @@ function shown({ base64, text }: Proof["key"]): string {
 }
 
 function sentenceOf({ kind, index, term, time, content }: EntryContent): string {
-  const said = content === null ? "" : ` ${JSON.stringify(content)}`;
+  const contentText = content === null ? "" : ` ${JSON.stringify(content)}`;
   const when = new Date(time).toISOString();
-  return `Entry ${index} of term ${term}, ${when}: ${kind}${said}`;
+  return `Entry ${index} of term ${term}, ${when}: ${kind}${contentText}`;
 }

@@ -45,7 +45,7 @@ export function openEndsOf(file: Uint8Array): readonly string[] {
   ]);
   const named = lines.some((line) => valuesOf("image", line).length > 0);
   const unnamed = named ? [] : ["it names no image: expected image: name@sha256:…"];
-  return [...openEnds, ...unnamed, ...openDoorsIn(allowed)];
+  return [...openEnds, ...unnamed, ...riskyVariablesIn(allowed)];
 }
 
 /** @throws AppComposeError */
@@ -76,7 +76,7 @@ function openEndOf(image: string, line: number): readonly string[] {
   return [`line ${line} names an image without digest, ${image}: expected name@sha256:…`];
 }
 
-function openDoorsIn(allowedEnvs: unknown): readonly string[] {
+function riskyVariablesIn(allowedEnvs: unknown): readonly string[] {
   const names = wronglyLeftToHost(Array.isArray(allowedEnvs) ? allowedEnvs.map(String) : []);
   if (names.length === 0) return [];
   const most = `expected none but ${leftToHost.join(", ")}`;

@@ -40,7 +40,7 @@ export function startInBackground(
       else reject(new StartError(word.reason));
     });
     child.once("exit", () => reject(new StartError("the starter in the background has ended")));
-  }).finally(() => letGo(child));
+  }).finally(() => detach(child));
 }
 
 /** The background starter's side of the connection. */
@@ -95,7 +95,7 @@ function log(layout: Layout, line: string): void {
   }
 }
 
-function letGo(child: ChildProcess): void {
+function detach(child: ChildProcess): void {
   if (child.connected) child.disconnect();
   child.unref();
 }

@@ -37,8 +37,8 @@ async function runInForeground(options: StartOptions): Promise<Result> {
     ending: "Ctrl-C stops everything.",
     serving,
   }).then(() => endContainers(options));
-  const told = await Promise.race([served, ended.then(() => nothingServes)]);
-  return { exitCode: exitCodes.done, ...told, rest: ended };
+  const outcome = await Promise.race([served, ended.then(() => nothingServes)]);
+  return { exitCode: exitCodes.done, ...outcome, rest: ended };
 }
 
 /** Not used for a cluster in the background: `stop` ends its containers, and can report that. */
@@ -101,9 +101,9 @@ async function run(options: StartOptions, surroundings: Surroundings): Promise<b
     const owner = await ownerOf(cluster);
     const rpc = rpcEndpoint(cluster.rpcUrl, 0, askMs);
     const contracts = await findContracts(rpc, cluster.deployment.contract);
-    const told = { owner, ending, contracts, asksWho: await asksWho(cluster) };
+    const details = { owner, ending, contracts, asksWho: await asksWho(cluster) };
     const document = { ...documentOf(cluster, contracts), owner };
-    await serving({ document, text: overviewOf(cluster, told) });
+    await serving({ document, text: overviewOf(cluster, details) });
     report(`${await stopRequested}: stopping`);
     await cluster.stop();
     report("stopped");

@@ -7,7 +7,7 @@ import { attestationRoot } from "../../testbed/cluster/layout.ts";
 import { host, pccsPortOf } from "../../testbed/cluster/ports.ts";
 import { readRecord } from "../../testbed/cluster/record.ts";
 
-export type Told = {
+export type OverviewDetails = {
   /** The contract's owner: an address, and root of the store. */
   readonly owner: string;
   readonly ending: string;
@@ -16,7 +16,10 @@ export type Told = {
   readonly asksWho: boolean;
 };
 
-export function overviewOf(cluster: Cluster, { owner, ending, contracts, asksWho }: Told): string {
+export function overviewOf(
+  cluster: Cluster,
+  { owner, ending, contracts, asksWho }: OverviewDetails,
+): string {
   const { rpcUrl, deployment, layout } = cluster;
   const { SERVICES: services = "" } = process.env;
   const { jobBook, receiptVerifier, deploymentBook, governance } = contracts;

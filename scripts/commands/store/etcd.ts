@@ -29,7 +29,7 @@ export type Etcd = {
   close(): void;
 };
 
-const patienceMs = 60_000;
+const callTimeoutMs = 60_000;
 /** The maximum length of a text. */
 const answerBytesMax = 512 * 1_024 * 1_024 - 32;
 const unauthorized = 401;
@@ -49,12 +49,12 @@ export async function openEtcd(access: Access): Promise<Etcd> {
         ...(token && { authorization: token }),
         ...more,
       },
-      signal: AbortSignal.timeout(patienceMs),
+      signal: AbortSignal.timeout(callTimeoutMs),
     };
     const place = new URL(path, url);
-    const asked = isSecure ? requestSecure(place, options) : request(place, options);
-    asked.end(JSON.stringify(body));
-    const response = await answerTo(asked).catch((error: NodeJS.ErrnoException) => {
+    const outgoing = isSecure ? requestSecure(place, options) : request(place, options);
+    outgoing.end(JSON.stringify(body));
+    const response = await answerTo(outgoing).catch((error: NodeJS.ErrnoException) => {
       const isOwn = error.code === "DEPTH_ZERO_SELF_SIGNED_CERT";
       const instead = isOwn ? ": expected --pin, as `dstack-cluster verify` tells it" : "";
       throw new Error(`${url}: ${reasonOf(error)}${instead}`, { cause: error });
@@ -70,12 +70,12 @@ export async function openEtcd(access: Access): Promise<Etcd> {
     ({ token } = readAnswer(url, status, text) as { readonly token: string });
   }
 
-  async function ask(...asked: Parameters<typeof call>) {
-    let { status, text } = await call(...asked);
+  async function ask(...args: Parameters<typeof call>) {
+    let { status, text } = await call(...args);
     if (status === unauthorized && user !== null) {
       // Tokens expire, some etcd's after five minutes.
       await signIn();
-      ({ status, text } = await call(...asked));
+      ({ status, text } = await call(...args));
     }
     return readAnswer(url, status, text);
   }

@@ -12,12 +12,12 @@ import { rosterOf, type SavedRoster } from "../receipt/roster.ts";
 import { verifyReceipt } from "../receipt/verify.ts";
 import type { ClusterOnChain } from "./contract.ts";
 import { type Finding, failed, ok, skipped } from "./finding.ts";
-import type { Asked, logPageSchema, MembersAnswer } from "./node.ts";
+import type { Fetched, logPageSchema, MembersAnswer } from "./node.ts";
 
 export type AskNode = {
-  readonly log: (from: number, limit: number) => Promise<Asked<LogPage>>;
+  readonly log: (from: number, limit: number) => Promise<Fetched<LogPage>>;
   /** The answer's text. */
-  readonly receipt: (index: number) => Promise<Asked<unknown>>;
+  readonly receipt: (index: number) => Promise<Fetched<unknown>>;
 };
 type LogPage = ReturnType<typeof logPageSchema.parse>;
 

@@ -192,10 +192,10 @@ async function admissionFindings(
   const { composeHash, osImageHash } = log.facts;
   const { deviceId } = pck;
   // The contract never allows a hash of zeros. The missing event is reported by its name.
-  const asked = { composeHash: composeHash ?? "00".repeat(32), deviceId, osImageHash };
+  const request = { composeHash: composeHash ?? "00".repeat(32), deviceId, osImageHash };
   const checks = checksBy({
     trust: trust ?? { tcbStatus: "unknown", advisoryIds: [] },
-    admission: await readAdmission(asked),
+    admission: await readAdmission(request),
     record: { instanceId: member.instanceId },
     policy,
   });

@@ -168,7 +168,7 @@ async function bootKeyOf(
   { subjects, examination }: Pick<Among, "subjects" | "examination">,
 ): Promise<Finding> {
   const { cluster } = examination;
-  const said = subjects.flatMap(({ members }) =>
+  const reported = subjects.flatMap(({ members }) =>
     members.kind === "answer" ? [members.value] : [],
   );
   const node: AskNode = {
@@ -176,5 +176,5 @@ async function bootKeyOf(
     receipt: (index) => line.ask(z.unknown(), `/receipts/${index}`),
   };
   const lastIndex = status.kind === "answer" ? (status.value.commitIndex ?? 0) : 0;
-  return await bootKeyFinding({ member, quoted, cluster, said, lastIndex, node });
+  return await bootKeyFinding({ member, quoted, cluster, said: reported, lastIndex, node });
 }

@@ -3,9 +3,9 @@ import { randomBytes } from "node:crypto";
 import type { MemberRecord } from "../../../node/src/runtime/ports.ts";
 import type { ClusterOnChain } from "./contract.ts";
 import {
-  type Asked,
   type AttestationAnswer,
   attestationSchema,
+  type Fetched,
   type Line,
   lineTo,
   type MembersAnswer,
@@ -21,9 +21,9 @@ export type Subject = {
   /** Random, and used only for this question: 32 bytes, hex. */
   readonly nonce: string;
   readonly line: Line;
-  readonly attestation: Asked<AttestationAnswer>;
-  readonly status: Asked<StatusAnswer>;
-  readonly members: Asked<MembersAnswer>;
+  readonly attestation: Fetched<AttestationAnswer>;
+  readonly status: Fetched<StatusAnswer>;
+  readonly members: Fetched<MembersAnswer>;
 };
 
 /** The answer at a URL that the contract does not list, and the member that it claims to be. */

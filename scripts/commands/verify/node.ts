@@ -5,7 +5,7 @@ import { reasonOf } from "../../lib/failure.ts";
 import { type Answer, get, type TlsPeer } from "../../lib/get.ts";
 
 /** An answer of the expected shape, or why there is none. */
-export type Asked<Value> =
+export type Fetched<Value> =
   | { readonly kind: "answer"; readonly value: Value }
   | { readonly kind: "none"; readonly reason: string };
 
@@ -74,7 +74,7 @@ export type Line = {
   readonly ask: <Schema extends z.ZodType>(
     schema: Schema,
     path: string,
-  ) => Promise<Asked<z.infer<Schema>>>;
+  ) => Promise<Fetched<z.infer<Schema>>>;
   /** The other end of each connection that brought an answer; null: plain HTTP. */
   readonly peers: () => readonly (TlsPeer | null)[];
 };
@@ -110,7 +110,7 @@ function read<Schema extends z.ZodType>(
   schema: Schema,
   { pathname }: URL,
   { status, text }: Answer,
-): Asked<z.infer<Schema>> {
+): Fetched<z.infer<Schema>> {
   if (status !== 200) return none(`${pathname}: status ${status}${detailIn(text)}`);
   const parsed = schema.safeParse(JSON.parse(text));
   if (parsed.success) return { kind: "answer", value: parsed.data };

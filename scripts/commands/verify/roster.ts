@@ -3,19 +3,23 @@ import type { MemberRecord } from "../../../node/src/runtime/ports.ts";
 import { check } from "../../../node/src/tee/check.ts";
 import type { ClusterOnChain } from "./contract.ts";
 import { type Finding, failed, findingOf, skipped } from "./finding.ts";
-import type { Asked, MembersAnswer, StatusAnswer } from "./node.ts";
+import type { Fetched, MembersAnswer, StatusAnswer } from "./node.ts";
 
 export type Said = {
-  readonly status: Asked<StatusAnswer>;
-  readonly members: Asked<MembersAnswer>;
+  readonly status: Fetched<StatusAnswer>;
+  readonly members: Fetched<MembersAnswer>;
 };
 
 export function rosterFindings(
   member: MemberRecord,
-  said: Said,
+  reported: Said,
   cluster: ClusterOnChain,
 ): readonly Finding[] {
-  return [standing(member), ...statusFindings(said.status, cluster), listed(said.members, cluster)];
+  return [
+    standing(member),
+    ...statusFindings(reported.status, cluster),
+    listed(reported.members, cluster),
+  ];
 }
 
 function standing({ revoked, departing }: MemberRecord): Finding {
@@ -24,7 +28,7 @@ function standing({ revoked, departing }: MemberRecord): Finding {
 }
 
 function statusFindings(
-  status: Asked<StatusAnswer>,
+  status: Fetched<StatusAnswer>,
   { chainId, contract, view, members }: ClusterOnChain,
 ): readonly Finding[] {
   if (status.kind === "none") {
@@ -53,7 +57,7 @@ function statusFindings(
 
 const leaderText = (slot: number, wallet: string): string => `slot ${slot}, ${wallet}`;
 
-function listed(answer: Asked<MembersAnswer>, { members }: ClusterOnChain): Finding {
+function listed(answer: Fetched<MembersAnswer>, { members }: ClusterOnChain): Finding {
   const name = "members";
   if (answer.kind === "none") {
     return failed("roster", name, { expected: "an answer", actual: answer.reason });

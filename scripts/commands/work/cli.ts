@@ -126,8 +126,8 @@ const percent = (text: string) => wholeNumber(text, 0, 100);
 
 function hours(text: string): NonNullable<Policy["hours"]> {
   const [, from = "", to = ""] = /^(\d{1,2})-(\d{1,2})$/.exec(text) ?? [];
-  const its = { from: Number(from), to: Number(to) };
-  if (from !== "" && its.from < 24 && its.to <= 24 && its.from !== its.to) return its;
+  const range = { from: Number(from), to: Number(to) };
+  if (from !== "" && range.from < 24 && range.to <= 24 && range.from !== range.to) return range;
   throw new InvalidArgumentError("Expected two hours of the day, such as 19-7.");
 }
 

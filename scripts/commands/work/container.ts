@@ -59,8 +59,8 @@ async function bring(image: string, signal: AbortSignal): Promise<readonly strin
     await docker(["pull", "--quiet", image], signal);
     return inspect();
   });
-  const [its] = JSON.parse(text) as Inspected;
-  return Object.keys(its?.Config?.Volumes ?? {});
+  const [inspected] = JSON.parse(text) as Inspected;
+  return Object.keys(inspected?.Config?.Volumes ?? {});
 }
 
 type Image = {
@@ -97,7 +97,7 @@ function startContainer(task: Task, { image, volumes, label }: Image): Running {
     process.env,
   );
   return {
-    ended: ended.then((its) => explained(its, memoryMb)),
+    ended: ended.then((end) => explained(end, memoryMb)),
     progress,
     async pause(isPaused) {
       await docker([isPaused ? "pause" : "unpause", name]).catch(() => undefined);

@@ -38,10 +38,10 @@ const settleGas = 250_000n;
 
 /** Settles until `ending` is aborted, and once more. Never rejects: a failure is told once, and tried again. */
 export async function settleEarnings(earnings: Earnings, ending: AbortSignal): Promise<void> {
-  const said = new Set<string>();
+  const reported = new Set<string>();
   const say = (sentence: string) => {
-    if (!said.has(sentence)) earnings.say(sentence);
-    said.add(sentence);
+    if (!reported.has(sentence)) earnings.say(sentence);
+    reported.add(sentence);
   };
   for (let isLast = false; !isLast; ) {
     isLast = ending.aborted;

@@ -16,9 +16,9 @@ export async function envOf(market: Market, { fence, job }: Claimed): Promise<En
   const { id, creator } = job;
   if (job.env === null) return {};
   const { privateKey, publicKey } = await newKeys();
-  const asked = { fence, publicKey: bytesToHex(publicKey) };
+  const request = { fence, publicKey: bytesToHex(publicKey) };
   const { env } = await market
-    .speak<{ readonly env: string }>(envRoute, asked, { id })
+    .speak<{ readonly env: string }>(envRoute, request, { id })
     .catch((error: unknown) => {
       // This is the job's fault, and no sign that somebody else has the job.
       const isForeign = error instanceof RefusedError && error.code === "env.foreign";

@@ -32,9 +32,9 @@ export async function outputOf(folder: string): Promise<readonly Uint8Array[]> {
 async function plainFile(path: string, bytesMax: number): Promise<Uint8Array> {
   const file = await open(path, flags);
   try {
-    const its = await file.stat();
-    if (!its.isFile()) throw new Error(`${path} is no plain file`);
-    if (its.size <= bytesMax) return await file.readFile();
+    const stats = await file.stat();
+    if (!stats.isFile()) throw new Error(`${path} is no plain file`);
+    if (stats.size <= bytesMax) return await file.readFile();
     throw new Error(`output/ is too large: expected at most ${outputMax.bytes} bytes in all`);
   } finally {
     await file.close();

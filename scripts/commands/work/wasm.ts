@@ -34,8 +34,8 @@ export function wasmProgram(content: Content): Program {
 function startModule({ description, env, folder, output }: Task): Running {
   const { command, requirements } = description;
   const variables = Object.entries(env).map(([name, value]) => `${name}=${value}`);
-  const its = { args: command, env: variables, outputMax };
-  writeFileSync(join(folder, "task.json"), JSON.stringify(its), { mode: 0o600 });
+  const run = { args: command, env: variables, outputMax };
+  writeFileSync(join(folder, "task.json"), JSON.stringify(run), { mode: 0o600 });
   const readable = [folder, main, library].map((path) => `--allow-fs-read=${path}`);
   const allowed = [...readable, `--allow-fs-write=${output}`];
   const args = [

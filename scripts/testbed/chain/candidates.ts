@@ -46,19 +46,19 @@ async function readCandidate(
   return { name, wallet: wallet.address, kmsRoot, appId, composeHash };
 }
 
-/** @param of.walletSecret as the node has it @throws Error that says what did not answer, or what was wrong */
-export async function enclaveAt(of: {
+/** @param candidate.walletSecret as the node has it @throws Error that says what did not answer, or what was wrong */
+export async function enclaveAt(candidate: {
   readonly endpoint: string;
   readonly timeoutMs: number;
   readonly walletSecret?: string | null;
 }): Promise<Enclave> {
-  const signal = AbortSignal.timeout(of.timeoutMs);
+  const signal = AbortSignal.timeout(candidate.timeoutMs);
   let waitedFor = "its answer";
   const onWaiting = (reason: string) => {
     waitedFor = reason;
   };
-  return openEnclave({ ...of, log: silent, signal, onWaiting }).catch((error) => {
+  return openEnclave({ ...candidate, log: silent, signal, onWaiting }).catch((error) => {
     if (!signal.aborted) throw error;
-    throw new Error(`no identity in ${of.timeoutMs} ms: ${waitedFor}`, { cause: error });
+    throw new Error(`no identity in ${candidate.timeoutMs} ms: ${waitedFor}`, { cause: error });
   });
 }

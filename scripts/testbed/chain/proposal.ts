@@ -31,10 +31,10 @@ export function proposeCommand(calls: readonly OwnersCall[], options: string): s
 
 /** A function's signature and its values, as `cast` and `--call` take them; null: no known contract has it. */
 export function callWords(data: `0x${string}`): string | null {
-  const its = known.find((item) => AbiFunction.getSelector(item) === data.slice(0, 10));
-  if (its === undefined) return null;
-  const values = its.inputs.length === 0 ? [] : [AbiFunction.decodeData(its, data)].flat();
-  return [AbiItem.getSignature(its), ...values.map(String)].map(shellWord).join(" ");
+  const called = known.find((item) => AbiFunction.getSelector(item) === data.slice(0, 10));
+  if (called === undefined) return null;
+  const values = called.inputs.length === 0 ? [] : [AbiFunction.decodeData(called, data)].flat();
+  return [AbiItem.getSignature(called), ...values.map(String)].map(shellWord).join(" ");
 }
 
 const created = AbiEvent.fromAbi(clusterGovernorAbi, "ProposalCreated");
@@ -58,10 +58,12 @@ export async function proposalOf(
   const logs = answerAs(logsShape, await rpc.call("eth_getLogs", [wanted]), "eth_getLogs");
   for (const log of logs) {
     const { proposalId, targets, calldatas } = AbiEvent.decode(created, log);
-    const isIt = calldatas.some((its, at) => its === data && targets[at]?.toLowerCase() === to);
+    const isIt = calldatas.some(
+      (calldata, at) => calldata === data && targets[at]?.toLowerCase() === to,
+    );
     if (!isIt) continue;
-    const asked = { to: governor, data: AbiFunction.encodeData(stateOf, [proposalId]) };
-    if (goingOn.includes(await hexAnswer(rpc, "eth_call", [asked, "latest"]))) return proposalId;
+    const request = { to: governor, data: AbiFunction.encodeData(stateOf, [proposalId]) };
+    if (goingOn.includes(await hexAnswer(rpc, "eth_call", [request, "latest"]))) return proposalId;
   }
   return null;
 }

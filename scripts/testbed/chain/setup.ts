@@ -103,9 +103,9 @@ export async function setUp(request: SetUpRequest): Promise<Deployment> {
     await findDevelopmentBook(rpc, address),
     ...(await findDevelopmentContracts(rpc, address)),
   ];
-  for (const { address: its, data } of await missingOf(rpc, others)) {
+  for (const { address: target, data } of await missingOf(rpc, others)) {
     // The gas is given because an estimate for the governance would need its token to be mined.
-    await outbox.send(`deploy ${its}`, { to: factory, data, gas: creationGas });
+    await outbox.send(`deploy ${target}`, { to: factory, data, gas: creationGas });
   }
   await outbox.settled(timeoutMs);
   return {

@@ -111,7 +111,7 @@ async function tellWaiting(
   numbers: readonly number[],
   served: AbortSignal,
 ): Promise<void> {
-  let told = "";
+  let lastLine = "";
   for (;;) {
     await delay(tellEveryMs, undefined, { signal: served }).catch(() => undefined);
     if (served.aborted) return;
@@ -119,8 +119,8 @@ async function tellWaiting(
     const waiting = lines.filter((line) => line !== null);
     const text = waiting.join("\n");
     // Each line is reported by itself, because the time is put before it.
-    if (text !== told && !served.aborted) for (const line of waiting) context.report(line);
-    told = text;
+    if (text !== lastLine && !served.aborted) for (const line of waiting) context.report(line);
+    lastLine = text;
   }
 }
 

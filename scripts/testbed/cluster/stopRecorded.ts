@@ -34,10 +34,10 @@ export async function stopRecorded(layout: Layout): Promise<readonly RecordedPro
 }
 
 async function end(
-  asked: readonly ProcessIdentity[],
+  signalled: readonly ProcessIdentity[],
   all: readonly ProcessIdentity[],
 ): Promise<void> {
-  for (const process of asked) {
+  for (const process of signalled) {
     signalVerified(process, "SIGTERM");
     signalVerified(process, "SIGCONT");
   }

@@ -27,14 +27,16 @@ export async function endWorkloads(layout: Layout, only?: number): Promise<reado
   const numbers = only === undefined ? all : [only];
   const ended = numbers.map(async (number) => {
     const folder = join(layout.nodeDir(nodeName(number)), "services", "deployments");
-    const { ground } = await findWorkloadHost(socket, {
+    const { workloadHost } = await findWorkloadHost(socket, {
       endpoint: nodeUrl(record, number),
       folder,
     });
-    await removeGuards(ground.engine, ground.label);
-    const containers = await listContainers(ground);
+    await removeGuards(workloadHost.engine, workloadHost.label);
+    const containers = await listContainers(workloadHost);
     // They get no time to save anything, because they write to memory alone.
-    await Promise.all([...containers.values()].map(({ id }) => removeContainer(ground, id, 0)));
+    await Promise.all(
+      [...containers.values()].map(({ id }) => removeContainer(workloadHost, id, 0)),
+    );
     return [...containers.keys()];
   });
   try {

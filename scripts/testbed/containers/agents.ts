@@ -27,8 +27,8 @@ export function containerAgents({ partsNow, say }: AgentsOptions): AgentFaults {
       const socket = `${paths.sockets}/${nodeName(number)}/dstack.sock`;
       // The agent goes on listening, under a name that nobody looks for.
       const script = `if [ -S ${socket} ]; then mv ${socket} ${socket}.away && echo hidden; fi`;
-      const said = simulator.status === "running" ? await sh(simulator.name, script) : "";
-      if (said === "") throw new ChangeError(`${nodeName(number)}'s guest agent is away already`);
+      const output = simulator.status === "running" ? await sh(simulator.name, script) : "";
+      if (output === "") throw new ChangeError(`${nodeName(number)}'s guest agent is away already`);
       say(`${nodeName(number)}'s guest agent is away`);
     },
     async bringBack() {

@@ -11,7 +11,7 @@ const startLine = /^\{.*"msg":"starting"\}$/;
  *
  * @throws Error if the log does not begin with a start: two boots could pass for one
  */
-export function testimonyIn(name: string, { stdout, stderr }: Printed): NodeReports {
+export function reportsIn(name: string, { stdout, stderr }: Printed): NodeReports {
   const boots = bootsIn(name, stdout).map((text) => readNodeLog(name, text));
   // A crash is reported on the other output, without its boot.
   const crashes = readNodeLog(name, stderr).endings;

@@ -23,7 +23,7 @@ export type LeversOptions = {
   readonly say: (line: string) => void;
 };
 
-type Levers = Pick<Breakable, "pull" | "letGo"> & {
+type Levers = Pick<Breakable, "pull" | "releaseLevers"> & {
   marksOn(node: NodePart): readonly Mark[];
 };
 
@@ -69,7 +69,7 @@ export function containerLevers({ partsNow, meshes, extras, say }: LeversOptions
         throw refusalOf(kind === "partition" ? "one way" : kind);
       }
     },
-    async letGo() {
+    async releaseLevers() {
       await leave(new Map(), false);
       await clocks?.mend();
       endpoints?.mend();

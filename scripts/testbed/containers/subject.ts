@@ -19,10 +19,10 @@ import {
 } from "../subject.ts";
 import { openCompose } from "./compose.ts";
 import { logsOf } from "./containers.ts";
-import { testimonyIn } from "./evidence.ts";
+import { reportsIn } from "./evidence.ts";
 import { linksIn, makeFolders, type Place, placeOf } from "./place.ts";
 import type { Project } from "./project.ts";
-import { openRpcDoor, type RpcDoor } from "./rpcDoor.ts";
+import { openRpcRoute, type RpcRoute } from "./rpcRoute.ts";
 import {
   bringDown,
   bringUp,
@@ -58,8 +58,8 @@ export async function startContainers(
   } catch (error) {
     const left = await undoAll(undoing, false);
     const why = signal.aborted ? "the start was interrupted" : reasonOf(error);
-    const said = readdirSync(place.logs).length > 0;
-    const where = said ? [`what the containers said is in ${place.logs}`] : [];
+    const hasLogs = readdirSync(place.logs).length > 0;
+    const where = hasLogs ? [`what the containers said is in ${place.logs}`] : [];
     throw new StartError([why, ...left, ...where].join("\n"), { cause: error });
   }
 }
@@ -94,7 +94,7 @@ type Parts = {
   readonly place: Place;
   readonly project: Project;
   readonly disks: SmallDisks;
-  readonly door: RpcDoor;
+  readonly rpcRoute: RpcRoute;
   readonly workloads: Workloads | null;
 };
 
@@ -111,8 +111,8 @@ async function startParts({ options, place, undoing, signal }: Starting): Promis
   await buildImage(image, signal);
   undoing.push(() => removeImage(image));
 
-  const door = await openRpcDoor(rpcUrlOf(place), image);
-  const { endpoints } = door;
+  const rpcRoute = await openRpcRoute(rpcUrlOf(place), image);
+  const { endpoints } = rpcRoute;
   undoing.push(() => endpoints?.close());
   const project = await writeModel({
     place,
@@ -127,15 +127,15 @@ async function startParts({ options, place, undoing, signal }: Starting): Promis
   undoing.push(() => bringDown(project));
   undoing.push(() => keepLogs(project, place));
   await bringUp(project, place, signal);
-  return { place, project, disks, door, workloads: await workloadsOn(`${image}-testbed`) };
+  return { place, project, disks, rpcRoute, workloads: await workloadsOn(`${image}-testbed`) };
 }
 
 async function subjectOf(parts: Parts): Promise<Omit<Subject, "stop">> {
-  const { place, project, disks, door, workloads } = parts;
+  const { place, project, disks, rpcRoute, workloads } = parts;
   const lacks = new Map(containersLack);
   if (disks.unfillable !== null) lacks.set("full-disk", disks.unfillable);
-  if (door.lacking !== null) lacks.set("rpc", door.lacking);
-  const saidByClones: NodeReports[] = [];
+  if (rpcRoute.lacking !== null) lacks.set("rpc", rpcRoute.lacking);
+  const cloneReports: NodeReports[] = [];
   const cluster = await openCompose(project.name, () => undefined, {
     meshes: linksIn(place).map(({ key, numbers }) => ({
       network: project.networkOf(key),
@@ -143,11 +143,11 @@ async function subjectOf(parts: Parts): Promise<Omit<Subject, "stop">> {
     })),
     rpc: rpcEndpoint(rpcUrlOf(place), 0, rpcTimeoutMs),
     clocks: createClocks(place.clocks),
-    endpoints: door.endpoints,
+    endpoints: rpcRoute.endpoints,
     async cloneEnded({ name, number }) {
       const printed = await logsOf(name);
-      const clone = `${cloneName(number)}${saidByClones.length + 1}`;
-      saidByClones.push(testimonyIn(clone, printed));
+      const clone = `${cloneName(number)}${cloneReports.length + 1}`;
+      cloneReports.push(reportsIn(clone, printed));
       keepLog(place, clone, printed);
     },
   });
@@ -163,13 +163,13 @@ async function subjectOf(parts: Parts): Promise<Omit<Subject, "stop">> {
     async evidence() {
       await cluster.clones.endAll();
       const containers = await project.containers();
-      const said = [...saidByClones];
+      const logs = [...cloneReports];
       for (const { name } of place.nodes) {
-        said.push(testimonyIn(name, await logsOf(containers.get(name) ?? "")));
+        logs.push(reportsIn(name, await logsOf(containers.get(name) ?? "")));
       }
       return {
-        elections: said.flatMap(({ elections }) => elections),
-        endings: said.flatMap(({ endings }) => endings),
+        elections: logs.flatMap(({ elections }) => elections),
+        endings: logs.flatMap(({ endings }) => endings),
         mandates: await cluster.chain.mandates().catch(unseen),
       };
     },

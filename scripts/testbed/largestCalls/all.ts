@@ -8,5 +8,7 @@ export async function largestCalls(url: string): Promise<readonly (readonly Larg
   const calls = [...(await routeCalls(url)), ...etcdCalls()];
   const byTarget = [...Map.groupBy(calls, ({ target }) => target).values()];
   const longest = Math.max(...byTarget.map(({ length }) => length));
-  return Array.from({ length: longest }, (_, round) => byTarget.flatMap((its) => its[round] ?? []));
+  return Array.from({ length: longest }, (_, round) =>
+    byTarget.flatMap((calls) => calls[round] ?? []),
+  );
 }

@@ -29,21 +29,25 @@ export function* etcdCalls(): Generator<LargeCall> {
   for (const [path, { request }] of Object.entries(streams)) yield* callsOf(path, request, true);
 }
 
-function* callsOf(path: string, of: Message<unknown>, isEndless: boolean): Generator<LargeCall> {
+function* callsOf(
+  path: string,
+  schema: Message<unknown>,
+  isEndless: boolean,
+): Generator<LargeCall> {
   const common = { method: "POST", changesNothing: reading.has(path), isEndless };
   const jsonPath = Object.keys(paths).find((each) => paths[each] === path);
   const json = { ...common, target: `POST /v3/${jsonPath}`, path: `/v3/${jsonPath}` } as const;
-  for (const { shape, make } of largestMessages(of)) {
+  for (const { shape, make } of largestMessages(schema)) {
     const grpc = { ...common, target: path, path: `/${path}` };
-    const encoded = (bytes: number) => encode(of, make(bytes));
+    const encoded = (bytes: number) => encode(schema, make(bytes));
     const body = () => fitting(encoded, commandBytesMax);
     yield { ...grpc, protocol: "grpc", shape, body };
     if (jsonPath === undefined) continue;
-    const written = (bytes: number) => Buffer.from(JSON.stringify(toJson(of, make(bytes))));
+    const written = (bytes: number) => Buffer.from(JSON.stringify(toJson(schema, make(bytes))));
     yield { ...json, protocol: "http", shape, body: () => fitting(written, jsonBytesMax) };
   }
   if (jsonPath === undefined) return;
-  const names = of.fields.map(([name]) => name);
+  const names = schema.fields.map(([name]) => name);
   for (const { shape, make } of hostileTexts(names, jsonBytesMax)) {
     yield { ...json, protocol: "http", shape, body: () => Buffer.from(make()) };
   }

@@ -34,7 +34,7 @@ type Fill = {
 const operationsMax = 128;
 
 /** The most expensive messages come first, as far as tables can tell that. */
-export function* largestMessages(of: Message<unknown>): Generator<LargeMessage> {
+export function* largestMessages(schema: Message<unknown>): Generator<LargeMessage> {
   const all: Fill = {
     text: "\0",
     end: "\0",
@@ -44,43 +44,47 @@ export function* largestMessages(of: Message<unknown>): Generator<LargeMessage> 
     countOf: () => operationsMax,
     pick: () => 0,
   };
-  if (of.fields.length === 0) {
-    yield { shape: "empty", make: () => of.empty };
+  if (schema.fields.length === 0) {
+    yield { shape: "empty", make: () => schema.empty };
     return;
   }
-  yield { shape: "all keys", make: () => fill(of, all) };
+  yield { shape: "all keys", make: () => fill(schema, all) };
   // All keys include those of services, which clients may not change.
   const many = { ...all, text: manyKeys.from, end: manyKeys.to };
-  yield { shape: "many keys", make: () => fill(of, many) };
-  for (const [choice, count] of choicesIn(of)) {
+  yield { shape: "many keys", make: () => fill(schema, many) };
+  for (const [choice, count] of choicesIn(schema)) {
     for (let picked = 1; picked < count; picked += 1) {
-      const pick = (asked: string) => (asked === choice ? picked : 0);
+      const pick = (name: string) => (name === choice ? picked : 0);
       yield {
         shape: `many keys, ${choice} ${picked}`,
-        make: () => fill(of, { ...many, limit: 1, pick }),
+        make: () => fill(schema, { ...many, limit: 1, pick }),
       };
     }
   }
-  yield { shape: "many keys, flags set", make: () => fill(of, { ...many, isSet: true }) };
-  yield { shape: "many keys, numbers 1", make: () => fill(of, { ...many, number: 1, limit: 1 }) };
+  yield { shape: "many keys, flags set", make: () => fill(schema, { ...many, isSet: true }) };
+  yield {
+    shape: "many keys, numbers 1",
+    make: () => fill(schema, { ...many, number: 1, limit: 1 }),
+  };
   const longTexts = (bytes: number) => ({
     ...all,
     text: "k".repeat(bytes),
     countOf: () => 1,
   });
-  yield { shape: "long texts", make: (bytes) => fill(of, longTexts(bytes)) };
-  if (hasList(of)) {
+  yield { shape: "long texts", make: (bytes) => fill(schema, longTexts(bytes)) };
+  if (hasList(schema)) {
     const countOf = (bytes: number) => (each: number) => Math.floor(bytes / (each + 4));
     const longLists = (bytes: number) => ({ ...all, text: "", end: "", countOf: countOf(bytes) });
-    yield { shape: "long lists", make: (bytes) => fill(of, longLists(bytes)) };
+    yield { shape: "long lists", make: (bytes) => fill(schema, longLists(bytes)) };
   }
-  if (pathTo(of, of) !== null) yield { shape: "deep", make: () => nested(of, operationsMax - 2) };
+  if (pathTo(schema, schema) !== null)
+    yield { shape: "deep", make: () => nested(schema, operationsMax - 2) };
 }
 
 /** A message nested in itself, `levels` times. */
-function nested(of: Message<unknown>, levels: number): unknown {
-  const path = pathTo(of, of) ?? [];
-  let value: unknown = of.empty;
+function nested(schema: Message<unknown>, levels: number): unknown {
+  const path = pathTo(schema, schema) ?? [];
+  let value: unknown = schema.empty;
   for (let level = 0; level < levels; level += 1) {
     for (const [message, name, { repeated }] of path.toReversed()) {
       value = { ...message.empty, [name]: repeated ? [value] : value };
@@ -120,12 +124,15 @@ const hasList = ({ fields }: Message<unknown>): boolean =>
   fields.some(([, field]) => field.repeated);
 
 /** @returns the number of alternatives for each choice, by the choice's name */
-function choicesIn(of: Message<unknown>, seen = new Set<Message<unknown>>()): Map<string, number> {
+function choicesIn(
+  schema: Message<unknown>,
+  seen = new Set<Message<unknown>>(),
+): Map<string, number> {
   const found = new Map<string, number>();
-  if (seen.has(of)) return found;
-  seen.add(of);
-  if (isChoice(of)) found.set(choiceOf(of), of.fields.length);
-  for (const [name, { type }] of of.fields) {
+  if (seen.has(schema)) return found;
+  seen.add(schema);
+  if (isChoice(schema)) found.set(choiceOf(schema), schema.fields.length);
+  for (const [name, { type }] of schema.fields) {
     if (Array.isArray(type)) found.set(name, type.length);
     if (typeof type === "function") {
       for (const [inner, count] of choicesIn(type(), seen)) found.set(inner, count);
@@ -134,11 +141,15 @@ function choicesIn(of: Message<unknown>, seen = new Set<Message<unknown>>()): Ma
   return found;
 }
 
-function fill(of: Message<unknown>, how: Fill, above: readonly Message<unknown>[] = []): unknown {
-  const { fields, empty } = of;
+function fill(
+  schema: Message<unknown>,
+  how: Fill,
+  above: readonly Message<unknown>[] = [],
+): unknown {
+  const { fields, empty } = schema;
   const value: Record<string, unknown> = { ...empty };
-  const within = [...above, of];
-  const picked = isChoice(of) ? how.pick(choiceOf(of)) : null;
+  const within = [...above, schema];
+  const picked = isChoice(schema) ? how.pick(choiceOf(schema)) : null;
   for (const [at, [name, field]] of fields.entries()) {
     if (picked !== null && at !== picked) continue;
     const each = fieldValue(field, name, how, within);

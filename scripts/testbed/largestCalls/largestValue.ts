@@ -76,8 +76,8 @@ function largestObject(schema: Schema, bytesMax: number): object {
     return [name, largestValue(properties[name] ?? {}, share - name.length - 4)] as const;
   });
   if (!isOpen) return Object.fromEntries(own);
-  const of = additionalProperties === true ? {} : additionalProperties;
-  const value = Object.keys(of).length === 0 ? 0 : largestValue(of, smallBytes);
+  const valueSchema = additionalProperties === true ? {} : additionalProperties;
+  const value = Object.keys(valueSchema).length === 0 ? 0 : largestValue(valueSchema, smallBytes);
   const known = propertyNames?.enum?.map(String);
   const count = Math.floor(share / (bytesOf(value) + 12));
   const others = known ?? Array.from({ length: Math.max(0, count) }, (_, at) => `a${at}`);

@@ -52,9 +52,9 @@ function callsOf(
   } as const;
   const plain = pathWith(path, (name) => names.get(name) ?? "1");
   const queries = (operation.parameters ?? []).filter((each) => each.in === "query");
-  const queryOf = (asked: typeof queries): string => {
-    const share = Math.floor(urlBytesMax / asked.length);
-    const pairs = asked.map(({ name, schema }): [string, string] => {
+  const queryOf = (parameters: typeof queries): string => {
+    const share = Math.floor(urlBytesMax / parameters.length);
+    const pairs = parameters.map(({ name, schema }): [string, string] => {
       return [name, String(largestValue(schema, share))];
     });
     return `${plain}?${new URLSearchParams(pairs).toString().slice(0, urlBytesMax)}`;
@@ -78,7 +78,8 @@ function callsOf(
   if (!type.includes("json")) {
     return [{ ...post, shape: "bytes", body: () => Buffer.alloc(bodyBytesMax, "a") }];
   }
-  const bodyOf = (of: Schema) => () => Buffer.from(JSON.stringify(largestValue(of, bodyBytesMax)));
+  const bodyOf = (bodySchema: Schema) => () =>
+    Buffer.from(JSON.stringify(largestValue(bodySchema, bodyBytesMax)));
   const fields = Object.keys(schema.properties ?? {});
   return [
     { ...post, shape: "as described", body: bodyOf(schema) },

@@ -53,7 +53,7 @@ export async function openLevers(
     },
     levers: {
       pull: (request) => pull(request, { links, endpoints, clocks }),
-      async letGo() {
+      async releaseLevers() {
         for (const part of parts) await part.mend();
       },
       marksOn: (number) => parts.flatMap((part) => part.marksOn(number)),

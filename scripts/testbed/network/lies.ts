@@ -16,11 +16,11 @@ export type LieName = (typeof lieNames)[number];
 
 /** @param nth the member that the lie is about */
 export function lieAbout(name: LieName, nth: number): Lie {
-  let told: Cluster | null = null;
+  let falsified: Cluster | null = null;
   return retelling("cluster", (truth) => {
     // The lie stays the same as long as it lasts.
-    told ??= changed(name, nth, truth);
-    return told;
+    falsified ??= changed(name, nth, truth);
+    return falsified;
   });
 }
 
@@ -64,8 +64,8 @@ export function retelling<Name extends Functions["name"]>(
     if (call.method !== "eth_call" || !request?.data?.startsWith(selector)) return truth;
     const answer = JSON.parse(truth) as { readonly result?: `0x${string}` };
     if (answer.result === undefined) return truth;
-    const told = change(AbiFunction.decodeResult(definition, answer.result) as Said<Name>);
-    const result = AbiFunction.encodeResult(definition, told as never);
+    const changed = change(AbiFunction.decodeResult(definition, answer.result) as Said<Name>);
+    const result = AbiFunction.encodeResult(definition, changed as never);
     return JSON.stringify({ ...answer, result });
   };
 }

@@ -34,9 +34,9 @@ export async function startPeerProxy(options: PeerProxyOptions): Promise<PeerPro
   const { count, host } = options;
   const links = new Map<string, Link>();
   const connections = new Set<Connection>();
-  const servers = Array.from({ length: count }, (_, to) => doorTo(to));
+  const servers = Array.from({ length: count }, (_, to) => proxyTo(to));
 
-  function doorTo(to: number): Server {
+  function proxyTo(to: number): Server {
     return createServer({ noDelay: true, allowHalfOpen: true }, (socket) => accept(socket, to));
   }
 
@@ -78,7 +78,7 @@ export async function startPeerProxy(options: PeerProxyOptions): Promise<PeerPro
   return {
     ports,
     async open(node, port) {
-      const server = doorTo(node);
+      const server = proxyTo(node);
       await listen(server, host, port);
       servers.push(server);
     },

@@ -44,8 +44,9 @@ export async function startRpcProxy(options: {
     if (mode.kind === "away") answer.destroy();
     if (mode.kind === "away" || mode.kind === "hangs") return;
     const truth = await passOn(body);
-    const told = mode.kind === "lies" ? mode.lie(callSchema.parse(JSON.parse(body)), truth) : truth;
-    const send = () => answer.writeHead(200, { "content-type": "application/json" }).end(told);
+    const shown =
+      mode.kind === "lies" ? mode.lie(callSchema.parse(JSON.parse(body)), truth) : truth;
+    const send = () => answer.writeHead(200, { "content-type": "application/json" }).end(shown);
     if (mode.kind === "slow") setTimeout(send, mode.ms);
     else send();
   }

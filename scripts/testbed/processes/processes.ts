@@ -67,7 +67,7 @@ export function openProcesses(
     },
     agents: localAgents(layout, starter, say),
     pull: starter.carryOut,
-    letGo: orderPart("let-go"),
+    releaseLevers: orderPart("let-go"),
     async handOver(leader, successor) {
       const record = recordOfRunning(layout);
       await handOver(rpc, {

@@ -46,10 +46,10 @@ export async function startProcesses(
     fillDisk: disks.fill,
     onDelivery: levers.onDelivery,
     async evidence() {
-      const said = numbers.flatMap((number) => testimoniesOf(number, layout));
+      const logs = numbers.flatMap((number) => nodeLogsOf(number, layout));
       return {
-        elections: said.flatMap(({ elections }) => elections),
-        endings: said.flatMap(({ endings }) => endings),
+        elections: logs.flatMap(({ elections }) => elections),
+        endings: logs.flatMap(({ endings }) => endings),
         mandates: await cluster.chain.mandates().catch(unseen),
       };
     },
@@ -65,7 +65,7 @@ function starterHere({ faults }: Cluster): Starter {
   };
 }
 
-function testimoniesOf(number: number, layout: Layout): readonly NodeReports[] {
+function nodeLogsOf(number: number, layout: Layout): readonly NodeReports[] {
   return [nodeName(number), cloneName(number)]
     .filter((name) => existsSync(layout.log(name)))
     .map((name) => readNodeLog(name, readFileSync(layout.log(name), "utf8")));

@@ -86,7 +86,7 @@ test.each<readonly [string, (number: number) => Promise<void>, (number: number) 
   [
     "is cut off from the others",
     (number) => subject.cluster.pull({ kind: "partition", numbers: [number], oneWay: false }),
-    () => subject.cluster.letGo(),
+    () => subject.cluster.releaseLevers(),
   ],
   [
     "was killed, while its machine lives on",

@@ -42,11 +42,14 @@ export type AdmissionOptions = {
 /** The returned function throws ChainError chain.unreachable, chain.disputed. */
 export function admissionReader(options: AdmissionOptions): ReadAdmission {
   const { endpoints, quorum, contract, newestNumber } = options;
-  return async (asked) => {
+  return async (request) => {
     const { admission } = await agree(endpoints, quorum, {
       ask: async (endpoint) => {
         const block = await readNewestBlock(endpoint);
-        return { block, admission: await admissionAt(viewCalls(endpoint, contract), asked, block) };
+        return {
+          block,
+          admission: await admissionAt(viewCalls(endpoint, contract), request, block),
+        };
       },
       keyOf: ({ admission }) => JSON.stringify(admission),
       preferred: ({ block }) => block.number >= newestNumber(),

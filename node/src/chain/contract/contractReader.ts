@@ -101,8 +101,8 @@ export function contractReader(
       callAt(ownerFunction, [], at).then((data) => decoded(() => decodeOwner(data))),
       readWorkloads(viewCalls(endpoint, workloadsContract), contract, at),
     ]);
-    const said = [cluster, pending, anchor, owner, workloads];
-    const text = JSON.stringify(said, (_, value: unknown) =>
+    const answers = [cluster, pending, anchor, owner, workloads];
+    const text = JSON.stringify(answers, (_, value: unknown) =>
       typeof value === "bigint" ? value.toString() : value,
     );
     const shown = decoded(() => shownOf({ cluster, pending, anchor }, digest));

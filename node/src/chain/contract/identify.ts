@@ -29,7 +29,7 @@ export async function identifyChain(
   identification: Identification,
 ): Promise<{ readonly chainId: number; readonly contractVersion: number }> {
   const { endpoints, quorum, contract, log, onWaiting, signal } = identification;
-  let said = "";
+  let lastReason = "";
   const found = await retry(
     () =>
       agree(endpoints, quorum, {
@@ -41,8 +41,8 @@ export async function identifyChain(
       onFailure(error) {
         if (!(error instanceof ChainError)) throw error;
         onWaiting?.(error.message);
-        if (error.message !== said) log.warn({ fault: error.fault }, "waiting for the chain");
-        said = error.message;
+        if (error.message !== lastReason) log.warn({ fault: error.fault }, "waiting for the chain");
+        lastReason = error.message;
       },
     },
   );

@@ -54,7 +54,9 @@ async function describe(
   logs: readonly Logged[],
 ): Promise<MandateBegun> {
   const reason = reasons[Number(data)] ?? "genesis";
-  const votes = logs.filter(({ topics: [event, of] }) => event === cast && of === mandate - 1);
+  const votes = logs.filter(
+    ({ topics: [event, votedOn] }) => event === cast && votedOn === mandate - 1,
+  );
   const voters =
     reason === "no-confidence" && votes.length === 0
       ? await signersIn(endpoints, transactionHash)

@@ -25,13 +25,13 @@ export function failover(endpoints: readonly Endpoint[]): Endpoints {
     turn = (turn + 1) % endpoints.length;
   }
 
-  async function callAny(...asked: Parameters<Endpoint["call"]>): Promise<unknown> {
+  async function callAny(...args: Parameters<Endpoint["call"]>): Promise<unknown> {
     const failures: unknown[] = [];
     const first = turn;
     for (const at of endpoints.keys()) {
       const position = (first + at) % endpoints.length;
       try {
-        const answer = await endpoints[position]?.call(...asked);
+        const answer = await endpoints[position]?.call(...args);
         turn = position;
         return answer;
       } catch (error) {
@@ -42,10 +42,10 @@ export function failover(endpoints: readonly Endpoint[]): Endpoints {
         failures.push(error);
       }
     }
-    throw allFailed(endpoints, failures, asked[0]);
+    throw allFailed(endpoints, failures, args[0]);
   }
 
-  return { call: (...asked) => whenBusy(() => callAny(...asked)), rotate };
+  return { call: (...args) => whenBusy(() => callAny(...args)), rotate };
 }
 
 /** Whether another endpoint would say the same. */

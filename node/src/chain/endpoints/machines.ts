@@ -13,12 +13,12 @@ const busyPausesMs: readonly number[] = [250, 500, 1_000, 2_000];
 
 /** If a machine does not know a block yet, the endpoint does not count as away, but is called again at once. */
 export function asAgainstLag({ name, call }: Endpoint): Endpoint {
-  return { name, call: (...asked) => repeated("behind", againAfterMs, () => call(...asked)) };
+  return { name, call: (...args) => repeated("behind", againAfterMs, () => call(...args)) };
 }
 
 /** For questions that this endpoint itself has to answer. Where any endpoint will do, `failover` asks the next one. */
 export function asAgainstLimits({ name, call }: Endpoint): Endpoint {
-  return { name, call: (...asked) => whenBusy(() => call(...asked)) };
+  return { name, call: (...args) => whenBusy(() => call(...args)) };
 }
 
 /** Asks again after a while as long as there are too many calls. */

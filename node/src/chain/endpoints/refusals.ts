@@ -78,8 +78,8 @@ const byStatus: Readonly<Record<number, RefusalKind>> = {
 export function refusalKind(refused: Refused): RefusalKind {
   const { code, message, revertData, method, status } = refused;
   if (revertData !== null) return "answer";
-  const [told] = rows.find(([, words]) => words.test(message)) ?? [];
-  const kind = told ?? byCode[code] ?? byStatus[status];
+  const [meaning] = rows.find(([, words]) => words.test(message)) ?? [];
+  const kind = meaning ?? byCode[code] ?? byStatus[status];
   // Nobody knows all the words for a range that is too long. Half of a range is soon tried.
   if (method === "eth_getLogs") return kind ?? "tooLarge";
   if (kind === "tooLarge") return "unable";

@@ -95,10 +95,10 @@ export function rpcEndpoint(url: string, position: number, callTimeoutMs: number
     const { status } = answer;
     const read = answerSchema.safeParse(parseJson(answer.text));
     if (!read.success) {
-      const told = oddAnswer(status, withoutSecrets(answer.text, address));
+      const description = oddAnswer(status, withoutSecrets(answer.text, address));
       const isTelling = status === 429 || status === 413;
       const cause = isTelling ? new RpcRefusal(status, "", null, { method, status }) : undefined;
-      throw unreachable(`${name}, ${method}: ${told}`, { cause });
+      throw unreachable(`${name}, ${method}: ${description}`, { cause });
     }
     if (!("error" in read.data)) return read.data.result;
     throw refusalIn(read.data, { method, status }, address);
@@ -192,8 +192,8 @@ type HttpAnswer = { readonly status: number; readonly text: string };
 const lookedAtMax = 4_096;
 const startMax = 120;
 /** After a wrong key or too many calls, some endpoints answer with a text instead of JSON-RPC. */
-function oddAnswer(status: number, told: string): string {
-  const bare = told.slice(0, lookedAtMax).replaceAll(/<[^>]*>/g, " ");
+function oddAnswer(status: number, text: string): string {
+  const bare = text.slice(0, lookedAtMax).replaceAll(/<[^>]*>/g, " ");
   const words = bare.replaceAll(/\s+/g, " ").trim();
   const start = words.length <= startMax ? words : `${words.slice(0, startMax)}…`;
   return `status ${status}, and no JSON-RPC: ${start === "" ? "nothing" : `"${printable(start)}"`}`;

@@ -17,16 +17,18 @@ const pricedBlockSchema = z.object({ baseFeePerGas: hexPrice });
  * wallet spend everything. A slow endpoint counts with its last price.
  */
 export function feeKeeper(endpoints: readonly Endpoint[], quorum: number): () => Promise<Fees> {
-  const said = new Map<Endpoint, Fees>();
+  const byEndpoint = new Map<Endpoint, Fees>();
   return async () => {
     await agree(endpoints, quorum, {
-      ask: async (endpoint) => said.set(endpoint, await feesAt(endpoint)),
+      ask: async (endpoint) => byEndpoint.set(endpoint, await feesAt(endpoint)),
       keyOf: () => "an answer of any kind",
     }).catch((error: unknown) => {
       // For a transaction, one endpoint that answers is enough.
-      if (said.size === 0) throw error;
+      if (byEndpoint.size === 0) throw error;
     });
-    const ascending = [...said.values()].sort((a, b) => (a.maxFeePerGas < b.maxFeePerGas ? -1 : 1));
+    const ascending = [...byEndpoint.values()].sort((a, b) =>
+      a.maxFeePerGas < b.maxFeePerGas ? -1 : 1,
+    );
     const [median] = ascending.slice(Math.floor((ascending.length - 1) / 2));
     if (median === undefined) throw new Error("no price after an answer");
     return median;

@@ -155,6 +155,6 @@ function notMined({ name }: ContractCall, transactionHash: string, waitedMs: num
 }
 
 function tooDear({ name }: ContractCall, cost: bigint, { costMax }: SenderOptions): string {
-  const [asked, most] = [cost, costMax].map((wei) => `${wei / weiPerGwei} gwei`);
-  return `${name} may cost ${asked} at present, but TRANSACTION_GWEI_MAX is ${most}: it bids no more, and may wait`;
+  const [costText, most] = [cost, costMax].map((wei) => `${wei / weiPerGwei} gwei`);
+  return `${name} may cost ${costText} at present, but TRANSACTION_GWEI_MAX is ${most}: it bids no more, and may wait`;
 }

@@ -80,17 +80,17 @@ export const int64 = (number: number) => field<bigint>(number, "int64");
 export const uint64 = (number: number) => field<bigint>(number, "uint64");
 export const oneOf = <const Of extends Names>(number: number, names: Of) =>
   field<Of[number]>(number, names);
-export const part = <Value>(number: number, of: () => Message<Value>) =>
-  field<Value | null>(number, of, { optional: true });
-export const parts = <Value>(number: number, of: () => Message<Value>) =>
-  field<readonly Value[]>(number, of, { repeated: true });
-export const list = <Of extends Scalar>(number: number, of: Of) =>
-  field<readonly ScalarValues[Of][]>(number, of, { repeated: true });
+export const part = <Value>(number: number, schema: () => Message<Value>) =>
+  field<Value | null>(number, schema, { optional: true });
+export const parts = <Value>(number: number, schema: () => Message<Value>) =>
+  field<readonly Value[]>(number, schema, { repeated: true });
+export const list = <Of extends Scalar>(number: number, scalar: Of) =>
+  field<readonly ScalarValues[Of][]>(number, scalar, { repeated: true });
 export const choices = <const Of extends Names>(number: number, names: Of) =>
   field<readonly Of[number][]>(number, names, { repeated: true });
 /** A field of a `oneof`: at most one of them is sent. */
-export const choice = <Of extends Scalar>(number: number, of: Of) =>
-  field<ScalarValues[Of] | null>(number, of, { optional: true });
+export const choice = <Of extends Scalar>(number: number, scalar: Of) =>
+  field<ScalarValues[Of] | null>(number, scalar, { optional: true });
 
 /** Converts 64 bits to an `int`. Limits, revisions and times beyond 2^53 all mean the same. */
 export function intOf(bits: bigint): number {

@@ -26,40 +26,40 @@ const wireTypes = { varint: 0, fixed64: 1, delimited: 2, fixed32: 5 } as const;
 const fresh = reusedWriter();
 
 /** @returns a view, valid until the next message is encoded */
-export function encodeView<Value>(of: Message<Value>, value: Value): Uint8Array {
+export function encodeView<Value>(schema: Message<Value>, value: Value): Uint8Array {
   const to = fresh();
-  writeMessage(to, of, value);
+  writeMessage(to, schema, value);
   return writtenSoFar(to);
 }
 
-export function encode<Value>(of: Message<Value>, value: Value): Uint8Array {
-  return encodeView(of, value).slice();
+export function encode<Value>(schema: Message<Value>, value: Value): Uint8Array {
+  return encodeView(schema, value).slice();
 }
 
 /** The encoded message as text with one character per byte. */
-export function encodeText<Value>(of: Message<Value>, value: Value): Bytes {
-  const bytes = encodeView(of, value);
+export function encodeText<Value>(schema: Message<Value>, value: Value): Bytes {
+  const bytes = encodeView(schema, value);
   return bytesOf(textOf(bytes, 0, bytes.length));
 }
 
 /** The same as `encode`, in steps. */
-export function* encodeSteps<Value>(of: Message<Value>, value: Value): Steps<Uint8Array> {
+export function* encodeSteps<Value>(schema: Message<Value>, value: Value): Steps<Uint8Array> {
   const to = writer();
-  yield* writeSteps(to, of, value);
+  yield* writeSteps(to, schema, value);
   return writtenSoFar(to);
 }
 
 /** Takes about 0.2 ms. */
 const bytesAtOnce = 16_384;
 
-function* writeSteps(to: Writer, of: Message<unknown>, value: unknown): Steps<void> {
-  for (const [name, field] of of.fields) {
+function* writeSteps(to: Writer, schema: Message<unknown>, value: unknown): Steps<void> {
+  for (const [name, field] of schema.fields) {
     const held = (value as Readonly<Record<string, unknown>>)[name];
     const { type } = field;
     const inner = typeof type === "function" ? type() : null;
     const values = field.repeated ? (held as readonly unknown[]) : [held];
     if (inner === null || held === null) {
-      writeMessage(to, { ...of, fields: [[name, field]] }, value);
+      writeMessage(to, { ...schema, fields: [[name, field]] }, value);
       continue;
     }
     const isSmall = inner.fields.every(([, each]) => typeof each.type !== "function");
@@ -171,8 +171,8 @@ function writeBits(to: Writer, value: bigint): void {
 }
 
 /** Skips unknown fields. @throws MalformedError; EtcdError tooManyOps */
-export function decode<Value>(of: Message<Value>, bytes: Uint8Array): Value {
-  return readMessage({ bytes, at: 0, end: bytes.length, depth: 0 }, of) as Value;
+export function decode<Value>(schema: Message<Value>, bytes: Uint8Array): Value {
+  return readMessage({ bytes, at: 0, end: bytes.length, depth: 0 }, schema) as Value;
 }
 
 type Span = {

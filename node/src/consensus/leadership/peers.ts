@@ -46,7 +46,7 @@ export function onConnected(replica: Replica, boot: Boot): Step {
   const met = withPeer(replica, peer);
   const { own } = met.certification;
   const effects = [sayReport(met, boot), ...(own === null ? [] : [signatureTo(boot, own, false)])];
-  return andThen(emit(met, ...effects), (told) => attend(told, peer));
+  return andThen(emit(met, ...effects), (greeted) => attend(greeted, peer));
 }
 
 /** Sends a leader's next message to a boot that has just become reachable. */
@@ -113,9 +113,9 @@ export function heard(replica: Replica, from: Boot): Replica {
 }
 
 export function reportToAll(replica: Replica): Step {
-  const told = { ...replica, reportedMs: replica.nowMs };
+  const sent = { ...replica, reportedMs: replica.nowMs };
   const reachable = [...replica.peers.values()].filter(({ connected }) => connected);
-  return emit(told, ...reachable.map(({ boot }) => sayReport(replica, boot)));
+  return emit(sent, ...reachable.map(({ boot }) => sayReport(replica, boot)));
 }
 
 function sayReport(replica: Replica, to: Boot) {
@@ -209,10 +209,10 @@ function candidateOf(
 ): Candidate {
   const { status, mandate: seen, last, beginning, commitIndex } = report;
   const founded = isFounded(view, beginning);
-  const said = { ...who, mandate: seen, founded };
+  const common = { ...who, mandate: seen, founded };
   return founded
-    ? { ...said, status, last, beginning, commitIndex }
-    : { ...said, status: "recovering", last: origin, beginning: noHash, commitIndex: 0 };
+    ? { ...common, status, last, beginning, commitIndex }
+    : { ...common, status: "recovering", last: origin, beginning: noHash, commitIndex: 0 };
 }
 
 /**

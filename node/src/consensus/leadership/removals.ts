@@ -94,33 +94,34 @@ export function noteSilence(replica: Replica): Replica {
   return { ...replica, silentSince: new Map(since) };
 }
 
-export function onRemovalSigned(replica: Replica, said: Removal): Step {
+export function onRemovalSigned(replica: Replica, removal: Removal): Step {
   const { view, setup, peers } = replica;
-  if (view === null || view.mandate !== said.mandate) return stay(replica);
-  if (view.leader === setup.self.member) return stay(withConsent(replica, setup.self.member, said));
+  if (view === null || view.mandate !== removal.mandate) return stay(replica);
+  if (view.leader === setup.self.member)
+    return stay(withConsent(replica, setup.self.member, removal));
   const leading = [...peers.values()].filter(
     ({ boot, connected }) => connected && boot.member === view.leader,
   );
   return emit(
     replica,
     ...leading.map(
-      ({ boot }) => ({ kind: "send", to: boot, message: said, after: "now" }) as const,
+      ({ boot }) => ({ kind: "send", to: boot, message: removal, after: "now" }) as const,
     ),
   );
 }
 
-export function onRemoval(replica: Replica, from: Boot, said: Removal): Step {
-  return stay(withConsent(replica, from.member, said));
+export function onRemoval(replica: Replica, from: Boot, removal: Removal): Step {
+  return stay(withConsent(replica, from.member, removal));
 }
 
-function withConsent(replica: Replica, by: MemberId, said: Removal): Replica {
+function withConsent(replica: Replica, by: MemberId, removal: Removal): Replica {
   const { awakeMs } = replica;
   const leadership = leadingOf(replica);
-  if (leadership === null || leadership.mandate !== said.mandate) return replica;
+  if (leadership === null || leadership.mandate !== removal.mandate) return replica;
   const others = standing(replica, leadership).filter(
-    (other) => other.by !== by || other.said.member !== said.member,
+    (other) => other.by !== by || other.said.member !== removal.member,
   );
-  const consents = [...others, { by, said, heardAwakeMs: awakeMs }];
+  const consents = [...others, { by, said: removal, heardAwakeMs: awakeMs }];
   return { ...replica, leadership: { ...leadership, consents } };
 }
 

@@ -49,12 +49,12 @@ export function patienceMs(suspectAfterMs: number, { idleMandates }: Suspicion):
 }
 
 export function noSuspicion(
-  of: Mandate,
+  mandate: Mandate,
   mandateSeenAwakeMs: number,
   { idleMandates, idleLeaders }: Pick<Suspicion, "idleMandates" | "idleLeaders">,
 ): Suspicion {
   return {
-    mandate: of,
+    mandate: mandate,
     mandateSeenAwakeMs,
     idleMandates,
     idleLeaders,

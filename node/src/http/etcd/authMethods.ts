@@ -43,10 +43,10 @@ function withPassword<Request extends Credentials>(
 
 function reading<Request, Response extends Headed>(
   request: Message<Request>,
-  of: Message<Response>,
+  schema: Message<Response>,
   read: (parts: Parts, given: Request) => Partial<Response>,
 ): Method {
-  return method(request, of, (call, given) =>
+  return method(request, schema, (call, given) =>
     readWithRights(call, "linearizable", (rights, store, at, lookup) =>
       read({ call, rights, store, at, lookup }, given),
     ),

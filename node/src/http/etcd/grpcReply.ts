@@ -60,7 +60,7 @@ export function sendMessage(line: Line, message: Uint8Array): boolean {
   const { stream } = line;
   countSent(line, message);
   if (send(stream, framed(message))) return true;
-  sendBacklog.lags(stream, {
+  sendBacklog.track(stream, {
     address: stream.wire.address,
     bytes: waitingBytesOf(stream),
     cut: () => reset(stream, codes.internal),

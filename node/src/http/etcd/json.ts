@@ -33,10 +33,10 @@ function isTold(field: Field, held: unknown): boolean {
 }
 
 /** The text of `toJson` in pieces. No piece has more than one innermost message. */
-export function* jsonPieces(of: Message<unknown>, value: unknown): Generator<string, void> {
-  const { fields } = of;
+export function* jsonPieces(schema: Message<unknown>, value: unknown): Generator<string, void> {
+  const { fields } = schema;
   if (fields.every(([, { type }]) => typeof type !== "function")) {
-    yield JSON.stringify(toJson(of, value));
+    yield JSON.stringify(toJson(schema, value));
     return;
   }
   let before = "{";
@@ -76,8 +76,8 @@ function fieldToJson({ type }: Field, value: unknown): unknown {
  * @param json from `jsonSteps`, where large numbers are text. Unknown names are ignored
  * @throws MalformedError naming the field and what was expected; EtcdError tooManyOps
  */
-export function fromJson<Value>(of: Message<Value>, json: unknown): Value {
-  return messageFrom(of, json, { name: "the message", depth: 0 }) as Value;
+export function fromJson<Value>(schema: Message<Value>, json: unknown): Value {
+  return messageFrom(schema, json, { name: "the message", depth: 0 }) as Value;
 }
 
 type Place = { readonly name: string; readonly depth: number };

@@ -45,11 +45,11 @@ export const maintenanceMethods: Readonly<Record<string, Method>> = {
 /** Some 0.1 ms of work. */
 const bytesAtOnce = 65_536;
 
-/** Hashes all keys at a revision, with the same result at every member. @param asked 0 for the newest revision */
-async function hashKeys({ service, signal }: Call, asked: number) {
+/** Hashes all keys at a revision, with the same result at every member. @param requested 0 for the newest revision */
+async function hashKeys({ service, signal }: Call, requested: number) {
   const begin = (store: Store, at: Moment) => {
     const { compacted } = at;
-    return { store, compacted, revision: revisionFor(readingAt(store, at), asked) };
+    return { store, compacted, revision: revisionFor(readingAt(store, at), requested) };
   };
   // A linearizable read lets members that are asked in turn answer for the same revision. A member that is cut off
   // answers from its own store.

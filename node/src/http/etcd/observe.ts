@@ -24,15 +24,15 @@ export function observe(
 ): Conversation<Request> {
   /** The oldest comes first, because a map keeps the order of insertion. */
   const candidates = new Map<Bytes, KeyValue>();
-  let told: KeyValue | null = null;
+  let lastSent: KeyValue | null = null;
   let isAsked = false;
   const watching = watch(call, { send: follow, end: answers.end });
 
   /** @returns whether the client keeps up */
   function tellFirst(revision: number): boolean {
     const [first] = candidates.values();
-    const isNew = first !== undefined && first !== told;
-    told = first ?? null;
+    const isNew = first !== undefined && first !== lastSent;
+    lastSent = first ?? null;
     if (!isNew) return true;
     const header = headerOf(call, revision);
     return answers.send(create(leaderResponse, { header, kv: first }));

@@ -30,8 +30,8 @@ function relay(call: Call, request: Uint8Array): Promise<Uint8Array> {
   const given = textOf(request, 0, request.length);
   const command = transactionOf(given);
   if (command.length > commandBytesMax) return Promise.reject(new EtcdError("requestTooLarge"));
-  const asked = { caller: call.caller, service: "etcd/txn", command };
-  return withLeader(call, () => call.service.store.carryOut(asked, call.signal)).then(
+  const forwarded = { caller: call.caller, service: "etcd/txn", command };
+  return withLeader(call, () => call.service.store.carryOut(forwarded, call.signal)).then(
     ({ result }) => withMember(call, putAnswerIn(result)),
     (error: unknown) => {
       // If the leader cannot read a request, its refusal lacks etcd's code. Decoding it here gives the fault its code.
@@ -57,7 +57,7 @@ let lastEncoded: { readonly of: Header; readonly bytes: Uint8Array } | null = nu
 
 /** Encoded once for all answers in one turn of the event loop. */
 function encodedMemberHeader({ service }: Call): Uint8Array {
-  const of = memberHeaderOf(service);
-  if (lastEncoded?.of !== of) lastEncoded = { of, bytes: encode(header, of) };
+  const member = memberHeaderOf(service);
+  if (lastEncoded?.of !== member) lastEncoded = { of: member, bytes: encode(header, member) };
   return lastEncoded.bytes;
 }

@@ -18,9 +18,9 @@ export type Lag = {
 
 export type SendBacklog = {
   /** @returns whether nothing was held for the client before */
-  lags(who: object, lag: Lag): boolean;
+  track(who: object, lag: Lag): boolean;
   /** The client has caught up, or is gone. */
-  letGo(who: object): void;
+  release(who: object): void;
 };
 
 /** @param bytesMax a single client may exceed it: one answer may be larger */
@@ -38,7 +38,7 @@ export function createSendBacklog(bytesMax: number): SendBacklog {
     return held.who;
   }
 
-  function letGo(who: object): void {
+  function release(who: object): void {
     const lag = lags.get(who);
     if (lag === undefined) return;
     lags.delete(who);
@@ -52,15 +52,15 @@ export function createSendBacklog(bytesMax: number): SendBacklog {
     for (const held of addresses.values()) if (held.bytes > greediest.bytes) greediest = held;
     for (const slowest of greediest.who) {
       const lag = lags.get(slowest);
-      letGo(slowest);
+      release(slowest);
       lag?.cut();
       return;
     }
   }
 
   return {
-    letGo,
-    lags(who, lag) {
+    release,
+    track(who, lag) {
       const known = lags.get(who);
       if (known !== undefined) add(known, -1);
       lags.set(who, lag);
@@ -77,15 +77,15 @@ export const sendBacklog = createSendBacklog(64 * 1_024 * 1_024);
 export function send(
   response: ServerResponse,
   piece: Uint8Array | string,
-  { lags, letGo }: SendBacklog = sendBacklog,
+  { track, release }: SendBacklog = sendBacklog,
 ): boolean {
   if (response.destroyed || response.write(piece)) return true;
   const leave = () => {
-    letGo(response);
+    release(response);
     response.off("drain", leave).off("close", leave);
   };
   const why = new Error("the client did not take its answers");
-  const isFirst = lags(response, {
+  const isFirst = track(response, {
     address: networkOf(response.socket?.remoteAddress),
     bytes: response.writableLength,
     cut: () => response.destroy(why),

@@ -18,7 +18,7 @@ const pieceBytes = 65_536;
 /** Each copy holds the whole store in memory until its client has taken it. */
 const copiesMax = 4;
 /** Time for a client to take the next piece. */
-const patienceMs = 30_000;
+const timeoutMs = 30_000;
 let copies = 0;
 
 export function snapshot(
@@ -45,7 +45,7 @@ export function snapshot(
   async function untilDrained(): Promise<void> {
     const leave = () => drained.resolve();
     const signal = nodeSignalOf(call.signal);
-    const timer = setTimeout(() => drained.reject(new EtcdError("deadline")), patienceMs);
+    const timer = setTimeout(() => drained.reject(new EtcdError("deadline")), timeoutMs);
     signal.addEventListener("abort", leave);
     await drained.promise.finally(() => {
       clearTimeout(timer);

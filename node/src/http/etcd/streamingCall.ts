@@ -23,7 +23,7 @@ export function openStreamingCall(
   let isEnded = false;
   stream.onClose = () => {
     onClose(stream);
-    sendBacklog.letGo(stream);
+    sendBacklog.release(stream);
     countEnd(canceled);
     signal.abort();
   };
@@ -65,7 +65,7 @@ export function openStreamingCall(
       data,
       end: conversation.finished,
       drain() {
-        sendBacklog.letGo(stream);
+        sendBacklog.release(stream);
         resume(stream);
         conversation.drained();
       },

@@ -66,8 +66,8 @@ type Claimed = { readonly name: string; readonly mark: string; readonly endsMs: 
 async function tokenFor(call: Call, { name, mark, endsMs }: Claimed): Promise<string> {
   const secret = await sharedSecret(call);
   const claims = JSON.stringify([name, Math.min(endsMs, Date.now() + tokenMs), mark]);
-  const said = Buffer.from(claims).toString("base64url");
-  return `${said}.${sign(secret, said)}`;
+  const payload = Buffer.from(claims).toString("base64url");
+  return `${payload}.${sign(secret, payload)}`;
 }
 
 function newest({ service }: Call): Promise<Lookup> {
@@ -108,13 +108,17 @@ function claimsIn(
   lookup: Lookup,
   token: string,
 ): { readonly name: string; readonly endsMs: number } | null {
-  const [said = "", signature = ""] = token.replace(/^Bearer /i, "").split(".");
+  const [payload = "", signature = ""] = token.replace(/^Bearer /i, "").split(".");
   const secret = lookup(secretKey);
   if (secret === null) return null;
-  const expected = Buffer.from(sign(secret, said));
+  const expected = Buffer.from(sign(secret, payload));
   const given = Buffer.from(signature);
   if (given.length !== expected.length || !timingSafeEqual(given, expected)) return null;
-  const claims = JSON.parse(Buffer.from(said, "base64url").toString()) as [string, number, string];
+  const claims = JSON.parse(Buffer.from(payload, "base64url").toString()) as [
+    string,
+    number,
+    string,
+  ];
   const [name, endsMs, mark] = claims;
   const isHeld = mark.startsWith(proven)
     ? mark === provenMarkOf(lookup, name) && rolesOf(lookup, name) !== null
@@ -175,8 +179,8 @@ export async function identify(
   });
 }
 
-function sign(secret: Bytes, said: string): string {
-  return createHmac("sha256", Buffer.from(secret, "latin1")).update(said).digest("base64url");
+function sign(secret: Bytes, payload: string): string {
+  return createHmac("sha256", Buffer.from(secret, "latin1")).update(payload).digest("base64url");
 }
 
 /** The start of the salt: it tells one password from the next, and reveals nothing about either. */

@@ -129,7 +129,7 @@ export class UnaryCall implements Listener, Reader, Taker {
 
   private close(): void {
     clearTimeout(this.timer);
-    sendBacklog.letGo(this.line.stream);
+    sendBacklog.release(this.line.stream);
     this.leaveRoom?.();
     this.countEnd(canceled);
     // To abort a call that is already answered would cost as much as the answer.
@@ -143,9 +143,9 @@ const viewMax = 16_384;
 async function run(method: Method, call: Call, message: Uint8Array): Promise<Uint8Array> {
   const { request, response } = method;
   const given = message.length > viewMax ? message.slice() : message;
-  const asked =
+  const parsed =
     given === message ? decode(request, given) : clientWork.run(() => decode(request, given));
-  const answer = await method.run(call, asked instanceof Promise ? await asked : asked);
+  const answer = await method.run(call, parsed instanceof Promise ? await parsed : parsed);
   return clientWork.runSteps(encodeSteps(response, answer));
 }
 

@@ -59,7 +59,7 @@ export function guardService(service: Service, limits: ConcurrencyBounds = callL
         ...service.live(),
         calls: { writes: roomOf(writes), reads: roomOf(reads) },
       }),
-      command: (...asked) => within(writes, () => service.command(...asked)),
+      command: (...args) => within(writes, () => service.command(...args)),
       query: (consistency, query) =>
         consistency === "linearizable"
           ? within(reads, () => service.query(consistency, query))

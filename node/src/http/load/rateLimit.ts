@@ -46,7 +46,7 @@ export function createRateLimit(
   service: Service,
   { nowMs, pause }: typeof clock = clock,
 ): RateLimit {
-  const asked = new Map<string, number>();
+  const counts = new Map<string, number>();
   let endsMs = 0;
 
   /** @returns how long until more requests are accepted; 0 if this one is */
@@ -54,11 +54,11 @@ export function createRateLimit(
     const now = nowMs();
     if (now >= endsMs) {
       // All counts start again together, so there is nothing to sweep, and only callers of the last second are stored.
-      asked.clear();
+      counts.clear();
       endsMs = now + secondMs;
     }
-    const count = (asked.get(caller) ?? 0) + 1;
-    asked.set(caller, count);
+    const count = (counts.get(caller) ?? 0) + 1;
+    counts.set(caller, count);
     return count <= most ? 0 : endsMs - now;
   }
 

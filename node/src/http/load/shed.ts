@@ -50,7 +50,7 @@ function windowsOf(
   writes: ConcurrencyLimit,
   reads: ConcurrencyLimit,
 ) {
-  const calls = services.flatMap((of) => of.calls);
+  const calls = services.flatMap((definition) => definition.calls);
   const plain = calls.filter(({ path }) => !path.includes(":"));
   return new Map(
     plain.map(({ kind, route }) => [route, kind === "command" ? writes : reads] as const),

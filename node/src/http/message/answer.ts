@@ -22,10 +22,10 @@ export function contentOf({ status, type, body }: Omit<Answer, "headers">): Answ
 export const jsonType = "application/json";
 
 /** Answers show one moment of a changing cluster, so nothing may cache them. */
-const unkept = { "cache-control": "no-store" } as const;
+const noStore = { "cache-control": "no-store" } as const;
 
 export function answerJson(value: unknown): Answer {
-  return { status: 200, type: jsonType, headers: unkept, body: printable(JSON.stringify(value)) };
+  return { status: 200, type: jsonType, headers: noStore, body: printable(JSON.stringify(value)) };
 }
 
 /** Some 0.2 ms of work. */
@@ -46,10 +46,10 @@ export function* answerSteps(value: unknown): Steps<Answer> {
     if (at % entriesAtOnce === 0) yield;
   }
   const body = names === null ? `[${texts.join(",")}]` : `{${texts.join(",")}}`;
-  return { status: 200, type: jsonType, headers: unkept, body };
+  return { status: 200, type: jsonType, headers: noStore, body };
 }
 
 export function answerText(body: string): Answer {
   const type = "text/plain; version=0.0.4; charset=utf-8";
-  return { status: 200, type, headers: unkept, body };
+  return { status: 200, type, headers: noStore, body };
 }

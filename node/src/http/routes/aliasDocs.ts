@@ -8,14 +8,14 @@ type Schema = Json & { readonly properties?: Json; readonly required?: readonly 
 /** @param takenBy returns the input of another route */
 export function takenByAlias(alias: Alias, takenBy: (to: string) => Taken): Taken {
   if ("to" in alias) return takenFor(alias.route, alias, takenBy(alias.to));
-  const each = Object.entries(alias.each).map(([said, meaning]) => {
+  const each = Object.entries(alias.each).map(([value, meaning]) => {
     const taken = takenFor(alias.route, meaning, takenBy(meaning.to));
     const { properties = {}, required = [], ...schema } = schemaIn(taken);
     return {
       type: "object",
       ...schema,
       required: [alias.by, ...required],
-      properties: { [alias.by]: { const: said }, ...properties },
+      properties: { [alias.by]: { const: value }, ...properties },
     };
   });
   const [first = ""] = Object.values(alias.each).map(({ to }) => to);
@@ -43,13 +43,13 @@ function takenFor(route: string, { to, names = {}, defaults = {} }: Meaning, tak
     return { ...taken, parameters: [...missing, ...parameters] };
   }
   const { properties = {}, required, ...schema } = schemaIn(taken);
-  const its = Object.entries(properties).map(([own, one]) => {
-    const said = Object.hasOwn(defaults, own) ? { default: defaults[own] } : {};
-    return [named(own), { ...(one as Json), ...said }] as const;
+  const renamed = Object.entries(properties).map(([own, one]) => {
+    const withDefault = Object.hasOwn(defaults, own) ? { default: defaults[own] } : {};
+    return [named(own), { ...(one as Json), ...withDefault }] as const;
   });
   const body = {
     ...schema,
-    properties: Object.fromEntries(its),
+    properties: Object.fromEntries(renamed),
     ...(required && { required: required.map(named) }),
   };
   const isRequired = taken.body.required === true;

@@ -63,9 +63,9 @@ async function answerAlias(
   if (declared?.call.kind !== "command") {
     return answer(meant(alias, { to, declared, given }, context), env);
   }
-  const asked = { params: paramsIn(context), search: searchOf(context), shown: shownIn(context) };
+  const input = { params: paramsIn(context), search: searchOf(context), shown: shownIn(context) };
   const idempotencyKey = req.header("idempotency-key") ?? null;
-  return callCommand(parts, declared, { ...asked, idempotencyKey, body, alias });
+  return callCommand(parts, declared, { ...input, idempotencyKey, body, alias });
 }
 
 function refusal(error: unknown): Answer {
@@ -93,10 +93,10 @@ function meant(alias: Alias, { to, declared, given }: Meant, { req }: Context): 
     // Translated separately first: merging a body of 100,000 fields takes long.
     const inBody = translated(alias, querySchema, given) as Fields | undefined;
     const query = { ...(translated(alias, querySchema, inUrl) as Fields | undefined), ...inBody };
-    const said = Object.entries(query).filter(
+    const entries = Object.entries(query).filter(
       ([name, value]) => value !== null && !Object.hasOwn(params, name),
     );
-    const texts = said.map(([name, value]): [string, string] => [name, textOf(value)]);
+    const texts = entries.map(([name, value]): [string, string] => [name, textOf(value)]);
     url.search = new URLSearchParams(texts).toString();
     headers.delete("content-type");
     return new Request(url, { method: req.method === "HEAD" ? "HEAD" : "GET", headers });
@@ -109,13 +109,13 @@ function meant(alias: Alias, { to, declared, given }: Meant, { req }: Context): 
 /** Parameters that the alias's path lacks come from the query or the body. @throws RequestError request.invalid */
 function paramsOf(path: string, sources: readonly Fields[]): Readonly<Record<string, string>> {
   const names = [...path.matchAll(/:(\w+)/g)].map(([, name = ""]) => name);
-  const of = (name: string) => sources.find((its) => Object.hasOwn(its, name))?.[name];
-  const missing = names.find((name) => of(name) === undefined || of(name) === "");
+  const lookUp = (name: string) => sources.find((source) => Object.hasOwn(source, name))?.[name];
+  const missing = names.find((name) => lookUp(name) === undefined || lookUp(name) === "");
   if (missing !== undefined) {
     const message = `${missing}: expected one, as in ?${missing}=…`;
     throw new RequestError({ code: "request.invalid", name: missing }, message);
   }
-  const texts = names.map((name) => [name, textOf(of(name))] as const);
+  const texts = names.map((name) => [name, textOf(lookUp(name))] as const);
   // URLs would resolve these as path segments.
   const dots = texts.find(([, text]) => /^\.\.?$/.test(text));
   if (dots !== undefined) {

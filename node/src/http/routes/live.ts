@@ -53,7 +53,7 @@ export function serveLive(
   count: Count,
   limits: LiveLimits = liveLimits,
 ): Live {
-  const door = new WebSocketServer({ noServer: true, maxPayload: 1, perMessageDeflate: false });
+  const sockets = new WebSocketServer({ noServer: true, maxPayload: 1, perMessageDeflate: false });
   const clients = new Set<Client>();
   let timer: NodeJS.Timeout | null = null;
   let sent = { atMs: Number.NEGATIVE_INFINITY, leading: "" };
@@ -100,7 +100,7 @@ export function serveLive(
   return {
     welcome(request, socket, head) {
       const network = networkOf(request.socket.remoteAddress);
-      door.handleUpgrade(request, socket, head, (opened) => {
+      sockets.handleUpgrade(request, socket, head, (opened) => {
         count("http_requests_total", { path: livePath, status: "101" });
         begin({ socket: opened, network, missed: 0 });
       });
@@ -125,8 +125,8 @@ function leadingIn({ status, health }: LiveReport): string {
 /** The oldest client of the network with the most streams. */
 function greediest(clients: ReadonlySet<Client>): Client {
   const networks = Map.groupBy(clients, ({ network }) => network);
-  const [client] = [...networks.values()].reduce((most, its) =>
-    its.length > most.length ? its : most,
+  const [client] = [...networks.values()].reduce((most, sockets) =>
+    sockets.length > most.length ? sockets : most,
   );
   if (client === undefined) throw new Error("there is no stream to end");
   return client;

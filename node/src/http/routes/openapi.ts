@@ -26,7 +26,7 @@ export type Described = {
   /** The media type of the answer; JSON by default. */
   readonly type?: string;
   /** The service's call behind it; unset for the node's own routes. */
-  readonly declared?: { readonly of: AnyService; readonly call: Call };
+  readonly declared?: { readonly definition: AnyService; readonly call: Call };
   /** Set if the route stands for another one, which has the rest of the description. */
   readonly alias?: Alias;
 };
@@ -36,8 +36,8 @@ export type Json = Readonly<Record<string, unknown>>;
 
 export function describeApi(routes: readonly Described[], version: string): Json {
   const byPath = Map.groupBy(routes, ({ path }) => path);
-  const paths = [...byPath].map(([path, its]) => {
-    const operations = its.map((route) => {
+  const paths = [...byPath].map(([path, methods]) => {
+    const operations = methods.map((route) => {
       return [route.method.toLowerCase(), operationOf(route, routes)] as const;
     });
     return [path, Object.fromEntries(operations)] as const;
@@ -111,7 +111,7 @@ function operationOf(route: Described, routes: readonly Described[]): Json {
   const parameters = [...inPath, ...own.parameters];
   const { body, answers } = own;
   return {
-    tags: [alias === undefined ? (declared?.of.name ?? "node") : "other names"],
+    tags: [alias === undefined ? (declared?.definition.name ?? "node") : "other names"],
     summary: declared?.call.options.about ?? about,
     ...(declared === undefined ? {} : { description: permissionOf(declared) }),
     ...(parameters.length === 0 ? {} : { parameters }),
@@ -166,8 +166,11 @@ function takenByCall(
   if (call.kind === "raw") return takenRaw(method);
   const { query, body, returns } = call.options;
   const operation = ["paths", path, method.toLowerCase()];
-  const asked = query === undefined ? {} : schemaOf(query, "input", operation);
-  const { properties = {}, required = [] } = asked as { properties?: Json; required?: string[] };
+  const querySchema = query === undefined ? {} : schemaOf(query, "input", operation);
+  const { properties = {}, required = [] } = querySchema as {
+    properties?: Json;
+    required?: string[];
+  };
   const parameters = Object.entries(properties).map(([name, schema]) => {
     return { name, in: "query", required: required.includes(name), schema: schema as Json };
   });
@@ -231,10 +234,10 @@ const ofQueries = [
   },
 ] as const;
 
-function permissionOf({ of, call }: NonNullable<Described["declared"]>): string {
+function permissionOf({ definition, call }: NonNullable<Described["declared"]>): string {
   if (call.options.open === true) return "For whoever asks, also with permissions on.";
   const right = changes(call) ? "write" : "read";
-  const key = keyOf(of.name);
+  const key = keyOf(definition.name);
   return `With permissions on, for who may ${right} \`${key}\` or \`${key}/${call.route}\`.`;
 }
 

@@ -8,8 +8,8 @@ export function byPrecedence(one: { readonly path: string }, other: { readonly p
 }
 
 /** @param path its parameters are in braces */
-export function standsFor(path: string, asked: string): boolean {
-  const [segments, sent] = [path.split("/"), asked.split("/")];
+export function standsFor(path: string, requested: string): boolean {
+  const [segments, sent] = [path.split("/"), requested.split("/")];
   return (
     segments.length === sent.length &&
     segments.every((segment, at) => isParameter(segment) || segment === sent[at])

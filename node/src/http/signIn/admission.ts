@@ -47,8 +47,8 @@ export function createAdmission(service: Service, certifyClient: CertifyClient):
         throw error;
       });
       const endsAt = new Date(Date.now() + certificateMs);
-      const of = { publicKey: key, endsAt };
-      return { user, certificate: certifyClient(authorityBy(secret), subjectOf(user), of) };
+      const subject = { publicKey: key, endsAt };
+      return { user, certificate: certifyClient(authorityBy(secret), subjectOf(user), subject) };
     },
   };
 }

@@ -22,21 +22,21 @@ export function createNonces(lifeMs: number, nowMs = () => performance.now()): N
   const secret = randomBytes(32);
   /** When each was used, the oldest first. */
   const taken = new Map<string, number>();
-  const markOf = (said: Buffer): Buffer =>
-    createHmac("sha256", secret).update(said).digest().subarray(0, markBytes);
+  const markOf = (payload: Buffer): Buffer =>
+    createHmac("sha256", secret).update(payload).digest().subarray(0, markBytes);
 
   return {
     give() {
-      const said = Buffer.concat([randomBytes(saltBytes), Buffer.alloc(timeBytes)]);
-      said.writeUIntBE(Math.floor(nowMs()), saltBytes, timeBytes);
-      return Buffer.concat([said, markOf(said)]).toString("hex");
+      const payload = Buffer.concat([randomBytes(saltBytes), Buffer.alloc(timeBytes)]);
+      payload.writeUIntBE(Math.floor(nowMs()), saltBytes, timeBytes);
+      return Buffer.concat([payload, markOf(payload)]).toString("hex");
     },
     take(nonce) {
       if (!/^[0-9a-f]{64}$/.test(nonce) || taken.has(nonce)) return false;
       const bytes = Buffer.from(nonce, "hex");
-      const said = bytes.subarray(0, saltBytes + timeBytes);
-      if (!timingSafeEqual(bytes.subarray(said.length), markOf(said))) return false;
-      const givenMs = said.readUIntBE(saltBytes, timeBytes);
+      const payload = bytes.subarray(0, saltBytes + timeBytes);
+      if (!timingSafeEqual(bytes.subarray(payload.length), markOf(payload))) return false;
+      const givenMs = payload.readUIntBE(saltBytes, timeBytes);
       if (nowMs() - givenMs > lifeMs) return false;
       for (const [old, atMs] of taken) {
         if (nowMs() - atMs <= lifeMs) break;

@@ -16,7 +16,7 @@ import type { Bytes } from "../../store/bytes.ts";
 export type CertifyClient = (
   authority: KeyObject,
   subject: { readonly unit: string; readonly name: string },
-  of: { readonly publicKey: KeyObject; readonly endsAt: Date },
+  holder: { readonly publicKey: KeyObject; readonly endsAt: Date },
 ) => string;
 
 const keyBytes = 32;

@@ -41,11 +41,11 @@ const lookAgainMsMax = 10_000;
  */
 export async function enrol(options: EnrolOptions): Promise<"this-boot" | "earlier-boot"> {
   const { log, signal, onWaiting } = options;
-  let said = "";
+  let lastReason = "";
   const say = (what: string) => {
     onWaiting(what);
-    if (what !== said) log.info({ waitingFor: what }, "waiting");
-    said = what;
+    if (what !== lastReason) log.info({ waitingFor: what }, "waiting");
+    lastReason = what;
   };
   const attempt = attempts(options, say);
   let pauseMs = lookAgainMs;

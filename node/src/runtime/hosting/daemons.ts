@@ -8,7 +8,7 @@ import { atWorkFor } from "./serviceHost.ts";
 
 export type DaemonsOptions = {
   readonly services: readonly AnyService[];
-  readonly at: (of: AnyService) => AtMember;
+  readonly at: (definition: AnyService) => AtMember;
   readonly log: Pick<Log, "warn">;
   readonly signal: AbortSignal;
 };

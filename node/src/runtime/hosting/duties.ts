@@ -11,7 +11,7 @@ import { reasonOf } from "../../errors.ts";
 import type { AnyService } from "../../framework/anyService.ts";
 import { type Host, requestFor } from "../../framework/command.ts";
 import { type Duty, dutyIn } from "../../framework/duties.ts";
-import type { Doing } from "../../framework/service.ts";
+import type { EffectContext } from "../../framework/service.ts";
 import type { Serving } from "../calls/leading.ts";
 import type { Log } from "../ports.ts";
 import type { Replicated } from "../state/replicated.ts";
@@ -69,11 +69,11 @@ export function createDuties(options: DutiesOptions): Duties {
   }
 
   async function tryOnce(service: AnyService, duty: Duty, known: Trying): Promise<void> {
-    const [{ signal }, its] = [leading, waiting];
+    const [{ signal }, queue] = [leading, waiting];
     const attempt = known.attempts;
     try {
       await carryOut({ ...options, transact, walletOf }, service, duty, { attempt, signal });
-      its.forget(duty.id);
+      queue.forget(duty.id);
     } catch (error) {
       const waitMs = Math.min(retry.firstMs * 2 ** (attempt - 1), retry.mostMs);
       known.untilMs = nowMs() + waitMs;
@@ -130,7 +130,7 @@ async function carryOut(
   if (effect === undefined) throw new Error(`this version has no effect named ${name}`);
   const ending = AbortSignal.any([signal, AbortSignal.timeout(effectMsMax)]);
   let sent = 0;
-  const doing: Doing = {
+  const context: EffectContext = {
     id,
     attempt,
     signal: ending,
@@ -142,7 +142,7 @@ async function carryOut(
     },
   };
   const result = await Promise.race([
-    options.within(service, async () => effect.run(effect.schema.parse(input), doing)),
+    options.within(service, async () => effect.run(effect.schema.parse(input), context)),
     // An effect that ignores the signal is abandoned all the same.
     once(ending, "abort").then(() => {
       throw new Error("it took too long, or this node leads no more");

@@ -46,9 +46,9 @@ export function createWaiting(): Waiting {
       for (const isFirst of [true, false]) {
         for (const one of all.values()) {
           if (one.untilMs > nowMs || (one.attempts === 0) !== isFirst) continue;
-          const its = begun.get(one.group) ?? 0;
-          if (its >= Math.min(atOnceMax, underWayMax - (underWay.get(one.group) ?? 0))) continue;
-          begun.set(one.group, its + 1);
+          const count = begun.get(one.group) ?? 0;
+          if (count >= Math.min(atOnceMax, underWayMax - (underWay.get(one.group) ?? 0))) continue;
+          begun.set(one.group, count + 1);
           chosen.push(one);
         }
       }

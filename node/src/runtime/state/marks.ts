@@ -42,8 +42,8 @@ export function createMarks(machine: StateMachine) {
   return {
     /** Hashes the current state in steps. */
     add(index: number, onHashed: (index: number, stateHash: Hash) => void): void {
-      const asked: TakeHash[] = [(own) => own !== undefined && onHashed(index, own)];
-      waiting.push({ index, steps: machine.hash(), asked });
+      const takers: TakeHash[] = [(own) => own !== undefined && onHashed(index, own)];
+      waiting.push({ index, steps: machine.hash(), asked: takers });
       if (waiting.length === 1) proceed();
     },
     /** Calls `take` with the hash, at once or when it is computed. */

@@ -12,7 +12,8 @@ const request = z.union([
   z.strictObject({ part: cid, at: z.int().min(0) }),
   z.strictObject({ take: cid, from: z.string() }),
 ]);
-const asked = (what: z.output<typeof request>): Uint8Array => Buffer.from(JSON.stringify(what));
+const encodeRequest = (what: z.output<typeof request>): Uint8Array =>
+  Buffer.from(JSON.stringify(what));
 
 /** Encrypting a part takes a millisecond or more, so one is sent in each turn of the event loop. */
 let nextSent: Promise<unknown> = Promise.resolve();
@@ -36,7 +37,7 @@ export async function handOut(name: string, wanted: number, at: MemberContext): 
   let kept = 1;
   for (const member of inOrder(name, at).filter((each) => each !== at.member)) {
     if (kept >= wanted) break;
-    const taken = at.ask(member, asked({ take: name, from: at.member }));
+    const taken = at.ask(member, encodeRequest({ take: name, from: at.member }));
     kept += await taken.then(
       () => 1,
       () => 0,
@@ -59,7 +60,7 @@ export async function atAny<Found>(
   const reasons = new Set<string>();
   for (const member of new Set([...first, ...at.members()])) {
     try {
-      return await look((from) => at.ask(member, asked({ part: name, at: from })));
+      return await look((from) => at.ask(member, encodeRequest({ part: name, at: from })));
     } catch (error) {
       reasons.add(reasonOf(error));
     }
@@ -77,27 +78,27 @@ export async function tendAll(at: MemberContext): Promise<never> {
     for (const [name] of own.slice(round % own.length).slice(0, 1)) {
       if (!(await isWhole(name, at))) await take(name, at).catch(() => report(name, false, at));
     }
-    for (const [name, its] of known) await tend(name, its, at);
+    for (const [name, file] of known) await tend(name, file, at);
     await pause(tendMs, undefined, { signal: at.signal });
   }
 }
 
 /** Makes sure that enough members have a file, and takes a copy if it is this member's turn. */
-async function tend(name: string, its: Kept, at: MemberContext): Promise<void> {
+async function tend(name: string, file: Kept, at: MemberContext): Promise<void> {
   const members = at.members();
-  const holders = its.holders.filter((member) => members.includes(member));
+  const holders = file.holders.filter((member) => members.includes(member));
   const isHolder = holders.includes(at.member);
-  if (its.expiresMs <= Date.now()) {
+  if (file.expiresMs <= Date.now()) {
     await at.files.forget(name);
     // The others had time to delete it by then.
-    const isOver = its.expiresMs + 6 * tendMs <= Date.now();
+    const isOver = file.expiresMs + 6 * tendMs <= Date.now();
     if (isOver && (isHolder || holders.length === 0)) {
       await at.report(at.reports.expired, { cid: name });
     }
     return;
   }
   if (isHolder && !(await at.files.has(name))) await report(name, false, at);
-  const missing = Math.min(its.copies, members.length) - holders.length;
+  const missing = Math.min(file.copies, members.length) - holders.length;
   if (isHolder || missing <= 0) return;
   const next = inOrder(name, at).filter((member) => !holders.includes(member));
   // If nobody hands it over now, a later round tries again.

@@ -92,15 +92,15 @@ export function reportsOf(content: Service<typeof fields>) {
         const { files, input, member, now, refuse } = c;
         const known = files.get(input.cid);
         if (!hasRoom(c, input)) refuse(413, "content.full", full);
-        const its = {
+        const file = {
           bytes: input.bytes,
           copies: Math.max(input.copies, known?.copies ?? 0),
           holders: [...new Set([...(known?.holders ?? []), member])],
           expiresMs: Math.max(now + input.seconds * 1_000, known?.expiresMs ?? 0),
           isStrangers: known?.isStrangers ?? input.isStrangers,
         };
-        if (known === undefined) count(c, its, 1);
-        files.set(input.cid, its);
+        if (known === undefined) count(c, file, 1);
+        files.set(input.cid, file);
       },
     ),
     /** The member has deleted the file, because its time is over. */

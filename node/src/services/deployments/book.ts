@@ -22,9 +22,9 @@ const scaled = named.extend({ replicas: z.int().min(0) });
 const deployed = scaled.extend({ image: z.string(), spec: z.string().transform(objectIn) });
 
 const readers = {
-  ImageDeployment: deployed.transform((its) => ({ kind: "deploy" as const, ...its })),
-  ReplicasChanged: scaled.transform((its) => ({ kind: "scale" as const, ...its })),
-  ImageRemoved: named.transform((its) => ({ kind: "remove" as const, ...its })),
+  ImageDeployment: deployed.transform((event) => ({ kind: "deploy" as const, ...event })),
+  ReplicasChanged: scaled.transform((event) => ({ kind: "scale" as const, ...event })),
+  ImageRemoved: named.transform((event) => ({ kind: "remove" as const, ...event })),
 };
 
 /**

@@ -84,18 +84,18 @@ export function rollBack(c: Asking & Named, look: Timer<null>) {
   const detail = `no other version of ${name} was healthy since it began: there is nothing to go back to`;
   const former = c.formers.get(name) ?? c.refuse(409, "deployment.first", { detail, name });
   const back = { ...deployment, ...former, by: c.caller, changedMs: c.now, wasHealthy: true };
-  const asked = specOf({ ...former.spec, replicas: spec.replicas }, c.refuse);
-  return run(c, { ...back, spec: asked }, look);
+  const wanted = specOf({ ...former.spec, replicas: spec.replicas }, c.refuse);
+  return run(c, { ...back, spec: wanted }, look);
 }
 
 /** The client's own fields, without defaults, merged over the existing deployment. */
 export function amended(c: Pick<DeploymentCall, "deployments" | "sent" | "refuse">, name: string) {
-  const { name: _name, ...said } = c.sent.body as { readonly name?: string };
-  return specOf(over(c.deployments.get(name)?.spec, said), c.refuse);
+  const { name: _name, ...given } = c.sent.body as { readonly name?: string };
+  return specOf(over(c.deployments.get(name)?.spec, given), c.refuse);
 }
 
-function specOf(said: object, refuse: Named["refuse"]): DeploymentSpec {
-  const read = deploymentSpec.safeParse(said);
+function specOf(fields: object, refuse: Named["refuse"]): DeploymentSpec {
+  const read = deploymentSpec.safeParse(fields);
   if (read.success) return read.data;
   const problems = read.error.issues.map(
     ({ path, message }) => `${path.join(".") || "the deployment"}: ${message}`,

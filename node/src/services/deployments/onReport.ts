@@ -23,7 +23,7 @@ export function onReport(c: Books, by: string, sign: Sign, look: Timer<null>): v
   const isNewBoot = before === undefined || bootOf(before.beat) !== boot;
   const heardSince = isNewBoot ? c.index : before.heardSince;
   const standing = before?.standing ?? "member";
-  const told = {
+  const reported = {
     slot,
     member: by,
     capacity,
@@ -34,26 +34,26 @@ export function onReport(c: Books, by: string, sign: Sign, look: Timer<null>): v
     silentMs: 0,
     standing,
   };
-  c.members.set(by, told);
+  c.members.set(by, reported);
   const isNews =
     (before?.silentMs ?? lostMs) >= lostMs ||
     before?.sealed?.memoryMb !== sealed?.memoryMb ||
     before?.capacity?.cpu !== capacity?.cpu ||
     before?.capacity?.memoryMb !== capacity?.memoryMb;
   let hasChanged = isNews;
-  for (const [place, its] of Object.entries(replicas)) {
+  for (const [place, report] of Object.entries(replicas)) {
     const replica = c.replicas.get(place);
     // A lost replica was already replaced. What is left of it is stopped, whatever the member says.
     if (replica?.member !== by || replica.state === "lost") continue;
-    const state = replica.wanted ? its.state : "stopping";
-    const said = { ...replica, ...its, state, boot: replica.boot ?? boot };
+    const state = replica.wanted ? report.state : "stopping";
+    const updated = { ...replica, ...report, state, boot: replica.boot ?? boot };
     if (replica.state !== state) {
-      c.replicas.set(place, { ...said, sinceMs: c.now });
+      c.replicas.set(place, { ...updated, sinceMs: c.now });
       const { id, deployment, member } = replica;
-      note(c, deployment, { replica: id, member, state, text: its.reason });
-      hearOfHealth(c, replica, { ...its, state });
+      note(c, deployment, { replica: id, member, state, text: report.reason });
+      hearOfHealth(c, replica, { ...report, state });
       hasChanged = true;
-    } else c.replicas.set(place, said);
+    } else c.replicas.set(place, updated);
   }
   for (const place of gone) {
     const replica = c.replicas.get(place);
@@ -63,8 +63,8 @@ export function onReport(c: Books, by: string, sign: Sign, look: Timer<null>): v
     c.replicas.delete(place);
     hasChanged = true;
   }
-  for (const [name, its] of Object.entries(images).slice(0, imagesMax)) {
-    hasChanged = hearOfImage(c, by, name, its) || hasChanged;
+  for (const [name, image] of Object.entries(images).slice(0, imagesMax)) {
+    hasChanged = hearOfImage(c, by, name, image) || hasChanged;
   }
   const isLeft = seeWhoLeaves(c);
   if (hearOfSilence(c, silent) || isLeft || hasChanged) lookSoon(c, look);
@@ -77,22 +77,23 @@ function seeWhoLeaves(c: Books): boolean {
     if (!members.includes(member)) return "removed";
     return departing.includes(member) ? "departing" : "member";
   };
-  const changed = [...c.members.entries()].flatMap(([, its]) => {
-    const standing = standingOf(its.member);
-    return standing === its.standing ? [] : [{ ...its, standing }];
+  const changed = [...c.members.entries()].flatMap(([, changedMember]) => {
+    const standing = standingOf(changedMember.member);
+    return standing === changedMember.standing ? [] : [{ ...changedMember, standing }];
   });
-  for (const its of changed) c.members.set(its.member, its);
+  for (const changedMember of changed) c.members.set(changedMember.member, changedMember);
   return changed.length > 0;
 }
 
 function hearOfHealth(
   c: Books,
   { deployment: name, generation }: Replica,
-  its: Pick<Replica, "state" | "exitCode">,
+  replica: Pick<Replica, "state" | "exitCode">,
 ): void {
   const deployment = c.deployments.get(name);
   if (deployment?.generation !== generation || deployment.wasHealthy) return;
-  if (isWell(its, deployment.spec)) c.deployments.set(name, { ...deployment, wasHealthy: true });
+  if (isWell(replica, deployment.spec))
+    c.deployments.set(name, { ...deployment, wasHealthy: true });
 }
 
 /** @returns whether anything changed */

@@ -40,11 +40,11 @@ function wantedBy(c: Books, order: Change): Wanted | string {
   const known = c.deployments.get(name);
   if (order.kind === "remove") return { name, deployment: null };
   if (order.kind === "scale" && known === undefined) return `there is no deployment ${name}`;
-  const asked =
+  const wanted =
     order.kind === "scale"
       ? { ...known?.spec, replicas: order.replicas }
       : { ...order.spec, image: order.image, replicas: order.replicas };
-  const read = namedSpec.safeParse({ ...asked, name });
+  const read = namedSpec.safeParse({ ...wanted, name });
   if (!read.success) return z.prettifyError(read.error);
   const { name: _name, ...spec } = read.data;
   return { name, deployment: change(c, name, spec, contract) };
@@ -65,8 +65,8 @@ function takeBack(c: Books, nth: number): void {
   const undoable = c.undoable.get(placeOf(nth));
   if (undoable === undefined) return;
   const { name, before, isRemoval } = undoable;
-  const its = c.deployments.get(name);
-  if (isRemoval ? its !== undefined : its?.by !== contract) {
+  const deployment = c.deployments.get(name);
+  if (isRemoval ? deployment !== undefined : deployment?.by !== contract) {
     c.undoable.set(placeOf(nth), { ...undoable, isOverruled: true });
     return;
   }
@@ -78,10 +78,10 @@ function takeBack(c: Books, nth: number): void {
 
 /** Most reverted transactions soon return in another block. Whatever somebody changed after the first time stays. */
 function wasOverruled(c: Books, { nth, transaction }: ChainEvent, { name }: Change): boolean {
-  for (const [place, its] of c.undoable.entries()) {
-    if (!its.isOverruled || its.transaction !== transaction || its.name !== name) continue;
+  for (const [place, undo] of c.undoable.entries()) {
+    if (!undo.isOverruled || undo.transaction !== transaction || undo.name !== name) continue;
     c.undoable.delete(place);
-    c.undoable.set(placeOf(nth), { ...its, isOverruled: false });
+    c.undoable.set(placeOf(nth), { ...undo, isOverruled: false });
     return true;
   }
   return false;

@@ -53,22 +53,22 @@ export function lookAtAll(c: Books, judge: Effect<readonly Question[]>): boolean
   let hasMore = false;
   for (const [, deployment] of c.deployments.entries()) {
     if (changes >= changesMax) return true;
-    const its = lookAt(c, deployment, judge);
-    changes += its.changes;
-    hasMore ||= its.hasMore;
+    const decision = lookAt(c, deployment, judge);
+    changes += decision.changes;
+    hasMore ||= decision.hasMore;
   }
   return hasMore;
 }
 
 function lookAt(c: Books, deployment: Deployment, judge: Effect<readonly Question[]>) {
-  const its = thoseLeft(c, deployment.name);
+  const remaining = thoseLeft(c, deployment.name);
   const former = c.formers.get(deployment.name) ?? null;
   const { departing } = c.cluster;
-  let step = nextStep(deployment, its, { former, departing });
+  let step = nextStep(deployment, remaining, { former, departing });
   const placed = place(c, deployment, step.start);
   if (placed.waiting !== null && placed.members.length === 0) {
     // A running replica may hold the resources that the next one needs.
-    const making = nextStep(deployment, its, { former, departing, hasRoom: false });
+    const making = nextStep(deployment, remaining, { former, departing, hasRoom: false });
     if (isOfHelp(c, deployment, making)) step = making;
   }
   for (const replica of step.stop) stop(c, replica);
@@ -79,7 +79,8 @@ function lookAt(c: Books, deployment: Deployment, judge: Effect<readonly Questio
   const { length } = placed.members;
   for (const [nth, member] of restored.members.entries()) start(c, before, member, length + nth);
   const toAsk = [...placed.toAsk, ...restored.toAsk];
-  for (const { left, ...asked } of toAsk) c.verdicts.set(placeOf(asked), { left, hasRoom: null });
+  for (const { left, ...question } of toAsk)
+    c.verdicts.set(placeOf(question), { left, hasRoom: null });
   if (toAsk.length > 0) c.run(judge, toAsk);
   // While a question is open, the reason for waiting stays visible.
   const why = (placed.waiting ?? whyNot(c, step))?.slice(0, whyMax).toWellFormed() ?? null;
@@ -251,28 +252,30 @@ function hostsFor(
   { name, spec, generation }: Pick<Deployment, "name" | "spec" | "generation">,
   toAsk: Question[],
 ): readonly Worker[] | string {
-  const { members: asked } = spec.constraints;
-  const isAllowed = (member: string) => asked.length === 0 || asked.includes(member);
+  const { members: allowed } = spec.constraints;
+  const isAllowed = (member: string) => allowed.length === 0 || allowed.includes(member);
   const staying = c.cluster.members.filter((member) => !c.cluster.departing.includes(member));
   const known = [...c.members.entries()].map(([, member]) => member);
   const members = known.filter(({ member }) => staying.includes(member) && isAllowed(member));
-  const able = members.filter((its) => isAble(its) && its.silentMs < lostMs);
+  const able = members.filter((candidate) => isAble(candidate) && candidate.silentMs < lostMs);
   if (able.length === 0) {
     const reasons = [...new Set(members.flatMap(({ reason }) => reason ?? []))].join("; ");
     if (reasons !== "") return `no member can: ${reasons}`;
-    return asked.length === 0
+    return allowed.length === 0
       ? "no member has said yet what it can run"
       : "none of the members that it may run on is there";
   }
   const held = [...c.replicas.entries()].map(([, replica]) => replica).filter(isThere);
-  const workers = able.flatMap((its) => {
-    const own = held.filter(({ member }) => member === its.member);
-    const { sealed } = its;
-    if (sealed === null) return workerOf(its, own);
-    const room = roomAt(c.verdicts, { ...its, sealed }, own, spec.resources);
+  const workers = able.flatMap((candidate) => {
+    const own = held.filter(({ member }) => member === candidate.member);
+    const { sealed } = candidate;
+    if (sealed === null) return workerOf(candidate, own);
+    const room = roomAt(c.verdicts, { ...candidate, sealed }, own, spec.resources);
     if (typeof room === "object") toAsk.push(room);
     // Sealed capacities cannot be compared, so each counts as just enough.
-    return room === true ? workerOf({ ...its, capacity: spec.resources }, own, spec.resources) : [];
+    return room === true
+      ? workerOf({ ...candidate, capacity: spec.resources }, own, spec.resources)
+      : [];
   });
   if (workers.length === 0) return "none of the members that could has room, as far as they say";
   const ports = publishedBy(spec);
@@ -315,8 +318,11 @@ function workerOf(
 }
 
 function leftOf(capacity: Capacity | null, held: readonly Replica[]): Capacity {
-  const left = (of: keyof Capacity) =>
-    held.reduce((free, { resources }) => Math.max(0, free - resources[of]), capacity?.[of] ?? 0);
+  const left = (resource: keyof Capacity) =>
+    held.reduce(
+      (free, { resources }) => Math.max(0, free - resources[resource]),
+      capacity?.[resource] ?? 0,
+    );
   return { cpu: left("cpu"), memoryMb: left("memoryMb") };
 }
 

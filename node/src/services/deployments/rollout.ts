@@ -75,8 +75,8 @@ export const isDone = ({ state, exitCode }: RunState, { policy }: Policy): boole
   state === "exited" && exitCode === 0 && policy.restart !== "always";
 
 /** It is in the state that its owner wants. */
-export const isWell = (its: RunState, spec: Policy): boolean =>
-  its.state === "healthy" || isDone(its, spec);
+export const isWell = (replica: RunState, spec: Policy): boolean =>
+  replica.state === "healthy" || isDone(replica, spec);
 
 const inOrder = (spec: Policy) => (replicas: readonly Replica[]) =>
   // Among equals the newest comes first, because older ones are better proven.

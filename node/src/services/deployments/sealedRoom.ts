@@ -47,24 +47,25 @@ export function roomAt(
   held: readonly Replica[],
   needs: Capacity,
 ): boolean | Question {
-  const sum = (of: keyof Capacity) => held.reduce((all, { resources }) => all + resources[of], 0);
+  const sum = (resource: keyof Capacity) =>
+    held.reduce((all, { resources }) => all + resources[resource], 0);
   const left = {
     cpu: subtract(sealed.cpu, hundredths(sum("cpu"))),
     memoryMb: subtract(sealed.memoryMb, sum("memoryMb")),
   };
-  const asked = { member, needs, left };
-  const known = verdicts.get(placeOf(asked));
-  if (known?.left.cpu !== left.cpu || known.left.memoryMb !== left.memoryMb) return asked;
+  const question = { member, needs, left };
+  const known = verdicts.get(placeOf(question));
+  if (known?.left.cpu !== left.cpu || known.left.memoryMb !== left.memoryMb) return question;
   return known.hasRoom ?? false;
 }
 
 /** Answers the questions, as an effect. @param secret the same as for `sealCapacity` */
 export async function compare(
-  asked: readonly Question[],
+  questions: readonly Question[],
   secret: string,
 ): Promise<readonly (Question & { readonly hasRoom: boolean })[]> {
   const judged = [];
-  for (const each of asked) {
+  for (const each of questions) {
     const { needs, left } = each;
     // A text that cannot be opened means no room. Otherwise the question would be asked for ever.
     const [cpu, memoryMb] = await Promise.all([

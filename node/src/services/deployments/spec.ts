@@ -133,7 +133,7 @@ export const keptSpec = fields;
 export type DeploymentSpec = z.output<typeof keptSpec>;
 
 const variables = fields.shape.env.unwrap();
-const asked = fields.extend({
+const requestSchema = fields.extend({
   env: z
     .preprocess((given: z.input<typeof variables>, { addIssue }) => {
       // `z.record` would silently drop it.
@@ -144,18 +144,18 @@ const asked = fields.extend({
     .default({}),
 });
 
-const bytesIn = (its: unknown): number => Buffer.byteLength(JSON.stringify(its));
+const bytesIn = (value: unknown): number => Buffer.byteLength(JSON.stringify(value));
 
 /** Adds an issue for combinations that can never work, even if each part is valid. */
-function requirePossible(its: DeploymentSpec, { addIssue }: z.RefinementCtx): void {
-  const { replicas, policy, ports, health, command, writable } = its;
+function requirePossible(wanted: DeploymentSpec, { addIssue }: z.RefinementCtx): void {
+  const { replicas, policy, ports, health, command, writable } = wanted;
   const refuse = (path: string, message: string) =>
     addIssue({ code: "custom", path: path === "" ? [] : path.split("."), message });
   const requireAtMost = (most: number, path: string, bytes: number) => {
     if (bytes > most) refuse(path, `expected at most ${most} bytes of JSON in all, got ${bytes}`);
   };
   requireAtMost(commandBytesMax, "command", bytesIn(command));
-  requireAtMost(specBytesMax, "", bytesIn(its));
+  requireAtMost(specBytesMax, "", bytesIn(wanted));
   if (policy.atMostOnce && replicas > 1) {
     refuse("replicas", "expected at most 1 with policy.atMostOnce");
   }
@@ -174,19 +174,21 @@ function requirePossible(its: DeploymentSpec, { addIssue }: z.RefinementCtx): vo
     refuse("health.port", "expected one of the ports");
   }
 }
-export const deploymentSpec = asked.superRefine(requirePossible);
-export const namedSpec = asked.extend({ name: deploymentName }).superRefine(requirePossible);
+export const deploymentSpec = requestSchema.superRefine(requirePossible);
+export const namedSpec = requestSchema
+  .extend({ name: deploymentName })
+  .superRefine(requirePossible);
 /** For `POST /deploy`. Whether it is valid depends on what already exists. */
-export const shortSpec = asked.extend({ name: deploymentName.optional() });
+export const shortSpec = requestSchema.extend({ name: deploymentName.optional() });
 
 /** Groups in which a client can set a single field. */
 export const groups = ["resources", "constraints", "update", "policy"] as const;
 type Said = z.input<typeof deploymentSpec>;
 
 /** The client's fields, merged over the existing ones; `before` is undefined if there are none. */
-export function over(before: DeploymentSpec | undefined, said: Partial<Said>): Partial<Said> {
-  const merged = groups.map((group) => [group, { ...before?.[group], ...said[group] }]);
-  return { ...before, ...said, ...Object.fromEntries(merged) };
+export function over(before: DeploymentSpec | undefined, given: Partial<Said>): Partial<Said> {
+  const merged = groups.map((group) => [group, { ...before?.[group], ...given[group] }]);
+  return { ...before, ...given, ...Object.fromEntries(merged) };
 }
 
 /** Two equal templates mean the same containers. */

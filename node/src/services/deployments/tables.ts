@@ -44,7 +44,7 @@ const states = [
 export type State = (typeof states)[number];
 
 const url = z.object({ port: z.int(), url: z.string() });
-const said = {
+const reportedFields = {
   state: z.enum(states),
   /** The reason for the state, in words; null if there is nothing to say. */
   reason: z.string().max(2_048).nullable(),
@@ -73,7 +73,7 @@ const replica = z.object({
   atMostOnce: z.boolean(),
   /** The boot of its member that began it. If it must be unique, no other may. null: none yet; "": unknown. */
   boot: z.string().nullable().default(""),
-  ...said,
+  ...reportedFields,
 });
 export type Replica = z.output<typeof replica>;
 
@@ -158,7 +158,7 @@ export const sign = z.object({
   sealed: sealedCapacity.nullable(),
   reason: z.string().max(2_048).nullable(),
   /** Changed replicas of this member, by `NAME/ID`. */
-  replicas: z.record(z.string(), z.object(said)),
+  replicas: z.record(z.string(), z.object(reportedFields)),
   /** Replicas of which nothing is left here. */
   gone: z.array(z.string()),
   /** Keyed by deployment: the image that a tag means, or why this member cannot resolve it. */
@@ -211,7 +211,7 @@ export function setWaiting(c: Books, name: string, why: string | null): boolean 
 const happeningsMax = 100;
 
 /** Adds an event for `GET /api/v1/deployments/:name/events`, which keeps the last hundred. */
-export function note(c: Books, name: string, its: Partial<Happened>): void {
+export function note(c: Books, name: string, details: Partial<Happened>): void {
   // The last replicas end after their deployment, and nobody would ever delete such events.
   if (!c.deployments.has(name)) return;
   const all = [...c.happenings.entries(`${name}/`)];
@@ -221,5 +221,9 @@ export function note(c: Books, name: string, its: Partial<Happened>): void {
   const place = `${name}/${String(c.index).padStart(15, "0")}`;
   const nth = all.filter(([id]) => id.startsWith(place)).length;
   const blank = { replica: null, member: null, state: null, text: null };
-  c.happenings.set(`${place}-${String(nth).padStart(3, "0")}`, { ...blank, atMs: c.now, ...its });
+  c.happenings.set(`${place}-${String(nth).padStart(3, "0")}`, {
+    ...blank,
+    atMs: c.now,
+    ...details,
+  });
 }

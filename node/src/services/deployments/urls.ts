@@ -15,15 +15,15 @@ export function urlFor(endpoint: string, port: number): string {
 /**
  * A member that is away needs its port when it returns. Whatever took the port meanwhile would also get its clients.
  *
- * @param endpoint the publishing member's @param doors all members' addresses, `host:port` each
+ * @param endpoint the publishing member's @param addresses all members' addresses, `host:port` each
  * @throws Error with the port that belongs to a member
  */
 export function expectFree(
   endpoint: string,
   published: readonly number[],
-  doors: readonly string[],
+  addresses: readonly string[],
 ): void {
-  const taken = published.find((port) => doors.includes(new URL(urlFor(endpoint, port)).host));
+  const taken = published.find((port) => addresses.includes(new URL(urlFor(endpoint, port)).host));
   if (taken === undefined) return;
   throw new Error(`port ${taken} is a member's own: expected another one in ports.published`);
 }

@@ -53,12 +53,14 @@ export function machinesIn(c: {
   readonly replicas: Rows<Replica>;
   readonly members: Rows<Member>;
 }) {
-  const held = [...c.replicas.entries()].flatMap(([, its]) => (its.state === "lost" ? [] : its));
+  const held = [...c.replicas.entries()].flatMap(([, replica]) =>
+    replica.state === "lost" ? [] : replica,
+  );
   return [...c.members.entries()].map(
     ([, { slot, member, capacity, sealed, reason, silentMs }]) => {
-      const its = held.filter((each) => each.member === member);
-      const given = (of: "cpu" | "memoryMb") =>
-        its.reduce((sum, { resources }) => sum + resources[of], 0);
+      const here = held.filter((each) => each.member === member);
+      const given = (resource: "cpu" | "memoryMb") =>
+        here.reduce((sum, { resources }) => sum + resources[resource], 0);
       const used = { cpu: given("cpu"), memoryMb: given("memoryMb") };
       const states = { sealed: sealed !== null, lost: silentMs >= lostMs };
       return { slot, member, capacity, used, reason, ...states };

@@ -78,11 +78,11 @@ function asBytes(parameter: AbiParameters.Parameter): AbiParameters.Parameter {
 
 /** @param most bytes to keep of a hex text; 40 keep every value of fixed length whole */
 export function startOf(value: unknown, most: number, itemsMost = most): unknown {
-  const start = (its: unknown) => startOf(its, most, itemsMost);
+  const start = (item: unknown) => startOf(item, most, itemsMost);
   if (typeof value === "string") return value.slice(0, 2 + 2 * most).toWellFormed();
   if (Array.isArray(value)) return value.slice(0, itemsMost).map(start);
   if (typeof value !== "object" || value === null) return value;
-  return Object.fromEntries(Object.entries(value).map(([name, its]) => [name, start(its)]));
+  return Object.fromEntries(Object.entries(value).map(([name, item]) => [name, start(item)]));
 }
 
 /** A contract may write anything, which must not hold up later events. */

@@ -67,7 +67,9 @@ export async function follow(at: MemberContext, reports: Reports): Promise<void>
 }
 
 function followedNow({ read }: MemberContext): string {
-  return read(({ sources }) => [...sources.entries()].map(([, its]) => its.address).join());
+  return read(({ sources }) =>
+    [...sources.entries()].map(([, followed]) => followed.address).join(),
+  );
 }
 
 type Memory = {
@@ -180,8 +182,8 @@ export function followedIn(
   source: string,
   member: string,
 ): Followed | null {
-  const [of, cursor] = [sources.get(source), chainCursors.get(source)];
-  if (of === undefined || cursor === undefined) return null;
+  const [followed, cursor] = [sources.get(source), chainCursors.get(source)];
+  if (followed === undefined || cursor === undefined) return null;
   const { least, most } = idleSeconds;
   const words = [...told.entries(`${source}/`)].map(([, word]) => word);
   const current = words.filter((word) => word.version === cursor.version);
@@ -189,9 +191,9 @@ export function followedIn(
     source,
     version: cursor.version,
     cursor,
-    address: of.address,
-    events: of.events,
-    startBlock: of.startBlock,
+    address: followed.address,
+    events: followed.events,
+    startBlock: followed.startBlock,
     marks: [...marks.entries(`${source}/`)].map(([, mark]) => mark),
     told: current.flatMap(({ seals }) => Object.keys(seals).map(Number)).sort((a, b) => a - b),
     // A member with an alarm reports soon again, because it may agree by now.

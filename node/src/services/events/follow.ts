@@ -54,28 +54,28 @@ const rangesCheap = 4;
 export async function look(
   rpc: Rpc,
   { head, confirmations, settled }: Head,
-  of: Followed,
+  followed: Followed,
   memory: LogMemory = logMemory(),
 ): Promise<{ readonly seen: LogReport } | { readonly gone: Gone } | null> {
-  const { source, version, cursor, startBlock } = of;
+  const { source, version, cursor, startBlock } = followed;
   const top = head.block - confirmations + 1;
   const next = Math.min(top, (Math.floor(Math.max(0, cursor.block) / stride) + 1) * stride);
-  const empty = next < top ? await withoutContract(rpc, of, top) : 0;
+  const empty = next < top ? await withoutContract(rpc, followed, top) : 0;
   const to = Math.max(empty, next);
   // Read first, and again at the end. If both are the same, everything in between belongs to one chain.
   const last = to === head.block ? head : await headerOf(rpc, Math.max(0, to));
-  const back = await forkOf(rpc, top, of);
+  const back = await forkOf(rpc, top, followed);
   if (last === null) return null;
   if (back !== null) return { gone: { source, version, back: Math.max(back, startBlock - 1) } };
   const first = cursor.upTo === undefined ? cursor.block + 1 : cursor.block;
   if (top < first) return null;
 
-  const isDue = ({ timestamp }: Block) => timestamp - cursor.timestamp > of.idleSeconds;
-  const awaited = of.told.filter((block) => block >= first && block <= to);
+  const isDue = ({ timestamp }: Block) => timestamp - cursor.timestamp > followed.idleSeconds;
+  const awaited = followed.told.filter((block) => block >= first && block <= to);
   const isWanted = isDue(last) || awaited.length > 0;
   const reading = await readingOf(rpc, { head, settled }, { last, isWanted, cursor });
   const { logs, end, upTo, hash } =
-    empty > next ? { logs: [], end: to } : await readLogs(rpc, of, reading, memory);
+    empty > next ? { logs: [], end: to } : await readLogs(rpc, followed, reading, memory);
   if (end < first) return null;
   const others = awaited.filter((block) => block <= end);
   const isNews = logs.length > 0 || others.length > 0 || (end === to && to < top);
@@ -95,7 +95,7 @@ export async function look(
   const isWhole = logs.every((one) => (hashes.get(one.block) ?? one.blockHash) === one.blockHash);
   const again = await headerOf(rpc, to);
   if (again?.hash !== last.hash || !isWhole || newest.hash !== (hash ?? newest.hash)) return null;
-  if (logs.length === 0 && upTo === undefined) rememberEmpty(of, newest, memory);
+  if (logs.length === 0 && upTo === undefined) rememberEmpty(followed, newest, memory);
   if (!isNews && !isDue(newest)) return null;
   if (upTo !== undefined) blocks.splice(-1, 1, { ...newest, upTo });
   return { seen: { source, version, blocks, logs: [...logs] } };

@@ -67,13 +67,13 @@ const kept = { events: 10_000, textBytes: 40, items: 10 } as const;
 const forgottenMax = 100;
 
 export function onEvents<Of extends Fields & OnChain>(
-  of: Service<Of>,
+  definition: Service<Of>,
   source: string,
   handle: (event: ChainEvent, c: TimerContext<Of, null>) => void,
   { byAnyone = false, forgets = byAnyone }: HandlerOptions = {},
 ): void {
-  const id = `${of.name}/${source}`;
-  const timer = of.timer(`events of ${source}`, z.null(), (c) => {
+  const id = `${definition.name}/${source}`;
+  const timer = definition.timer(`events of ${source}`, z.null(), (c) => {
     const tables = c as unknown as Working;
     const begun = beginAt(id, tables.chainHandlers.get(id) ?? idle);
     const isDone = takeEvents(tables, { id, source, timer, byAnyone, forgets }, begun, (event) => {
@@ -104,12 +104,12 @@ export function wakeHandlers(
 /** @param reverted the events that the chain reverted, the newest first */
 export function undoEvents(
   c: Pick<Working, "chainHandlers">,
-  of: string,
+  prefix: string,
   reverted: readonly number[],
 ): void {
   for (const { id, source } of handlers) {
     const handling = c.chainHandlers.get(id) ?? idle;
-    const taken = source === of ? reverted.filter((nth) => nth <= handling.taken) : [];
+    const taken = source === prefix ? reverted.filter((nth) => nth <= handling.taken) : [];
     if (taken.length > 0) {
       c.chainHandlers.set(id, { ...handling, undo: [...handling.undo, ...taken] });
     }
@@ -128,8 +128,8 @@ export function unprocessed(
     const { taken, undo, attempts, error, retryMs, passed } = handling;
     const over = passed.flatMap(({ nth, error }) => {
       const event = c.chainEvents.get(newestFirst(source, nth));
-      const its = { waiting: 0, attempts: 1, error, retryMs: null, isPassedOver: true };
-      return event === undefined ? [] : [{ handler: id, event, ...its }];
+      const progress = { waiting: 0, attempts: 1, error, retryMs: null, isPassedOver: true };
+      return event === undefined ? [] : [{ handler: id, event, ...progress }];
     });
     const { event } = nextFor(c, source, handling);
     if (event === null) return over;
@@ -197,9 +197,9 @@ function shorten({ chainEvents }: Pick<Working, "chainEvents">, event: ChainEven
 function forgetOld(
   { chainEvents, chainHandlers }: Pick<Working, "chainEvents" | "chainHandlers">,
   by: string,
-  of: string,
+  prefix: string,
 ): void {
-  const those = handlers.filter(({ source }) => source === of);
+  const those = handlers.filter(({ source }) => source === prefix);
   if (!those.every(({ forgets }) => forgets)) return;
   const handled = those.map(({ id }) => {
     const { taken, undo } = chainHandlers.get(id) ?? idle;
@@ -209,13 +209,16 @@ function forgetOld(
   const { forgotten } = handling;
   const last = Math.min(Math.min(...handled) - kept.events, forgotten + forgottenMax);
   if (last <= forgotten) return;
-  for (let nth = forgotten + 1; nth <= last; nth += 1) chainEvents.delete(newestFirst(of, nth));
+  for (let nth = forgotten + 1; nth <= last; nth += 1) chainEvents.delete(newestFirst(prefix, nth));
   chainHandlers.set(by, { ...handling, forgotten: last });
 }
 
 /** How many of its first events were deleted, and so cannot be reverted one by one. */
-export function forgottenOf({ chainHandlers }: Pick<Working, "chainHandlers">, of: string): number {
-  const those = handlers.filter(({ source }) => source === of);
+export function forgottenOf(
+  { chainHandlers }: Pick<Working, "chainHandlers">,
+  prefix: string,
+): number {
+  const those = handlers.filter(({ source }) => source === prefix);
   const counts = those.map(({ id, byAnyone }) => {
     const { taken, forgotten } = chainHandlers.get(id) ?? idle;
     // Earlier versions did not count them.

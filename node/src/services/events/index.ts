@@ -25,7 +25,7 @@ const hexIn = (digits: number) =>
     .regex(new RegExp(`^0x[0-9a-fA-F]{${digits}}$`), `expected 0x and ${digits} hex digits`)
     .transform((text) => text.toLowerCase());
 
-const asked = z.object({
+const querySchema = z.object({
   source: z.string().optional(),
   name: z.string().optional(),
   contract: hexIn(40).optional(),
@@ -49,8 +49,8 @@ const begun = base.report("begun", z.null(), (c) => {
   const known = c.sources.get(membership);
   if (!members.includes(c.member) || known?.address === contract) return;
   if (known === undefined) {
-    const its = { address: contract, events: eventsByTopic(membershipEvents), startBlock: 0 };
-    begin(c, membership, its);
+    const followed = { address: contract, events: eventsByTopic(membershipEvents), startBlock: 0 };
+    begin(c, membership, followed);
   } else if (c.chainCursors.has(membership)) end(c, membership);
 });
 /** The reports of members' daemons. */
@@ -74,7 +74,7 @@ export const events = base
     "GET /api/v1/events",
     {
       about: "what contracts told, the newest first; `reverted`: the chain took it back",
-      query: asked,
+      query: querySchema,
     },
     ({ sources, chainEvents, query }) => {
       const names = [...sources.entries()].map(([name]) => name);
@@ -102,7 +102,7 @@ export const events = base
     "GET /api/v1/events/sources",
     { about: "the contracts that are followed" },
     ({ sources }) =>
-      Object.fromEntries([...sources.entries()].map(([name, of]) => [name, shown(of)])),
+      Object.fromEntries([...sources.entries()].map(([name, followed]) => [name, shown(followed)])),
   )
   .query("GET /api/v1/events/sources/:name", { open, about: "one of them" }, (c) =>
     shown(c.sources.get(c.params.name) ?? c.refuse(404, "source.unknown", c.params)),
@@ -117,14 +117,18 @@ export const events = base
       }
       const known = c.sources.get(name);
       const startBlock = c.body.startBlock ?? known?.startBlock ?? c.chainTime.get()?.block ?? 0;
-      const of = { address: c.body.address, events: topicsOf(c.body.events, c.refuse), startBlock };
-      if (known === undefined) begin(c, name, of);
-      else if (!isDeepStrictEqual(known, of) || !c.chainCursors.has(name)) {
+      const followed = {
+        address: c.body.address,
+        events: topicsOf(c.body.events, c.refuse),
+        startBlock,
+      };
+      if (known === undefined) begin(c, name, followed);
+      else if (!isDeepStrictEqual(known, followed) || !c.chainCursors.has(name)) {
         const detail =
           "it follows another contract, or from another block: expected it to be deleted first";
         c.refuse(409, "source.exists", { name, detail });
       }
-      return shown(of);
+      return shown(followed);
     },
   )
   .command(

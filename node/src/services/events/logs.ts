@@ -74,25 +74,31 @@ export type Reading = {
  */
 export async function readLogs(
   rpc: Rpc,
-  of: Wanted,
+  filter: Wanted,
   { to, settled, wanted }: Reading,
   memory: LogMemory,
 ): Promise<Contents> {
-  const { cursor } = of;
-  const begin = cursor.upTo === undefined ? await emptyUntil(rpc, of, memory) : cursor.block - 1;
+  const { cursor } = filter;
+  const begin =
+    cursor.upTo === undefined ? await emptyUntil(rpc, filter, memory) : cursor.block - 1;
   const report = emptyReport(begin);
   try {
     if (cursor.upTo !== undefined) {
       const { ahead } = memory;
-      await readBlock(rpc, of, { hash: cursor.hash, after: cursor.upTo, ahead, take: report.take });
+      await readBlock(rpc, filter, {
+        hash: cursor.hash,
+        after: cursor.upTo,
+        ahead,
+        take: report.take,
+      });
       report.reach(cursor.block);
     }
     const early = Math.min(to, settled);
-    await readRanges(rpc, of, { from: report.end() + 1, to: early }, memory, report);
+    await readRanges(rpc, filter, { from: report.end() + 1, to: early }, memory, report);
     const from = report.end() + 1;
     if (from > early && !report.isFull()) {
-      const newest = Math.max(wanted, await newestEvent(rpc, of, { from, to }, memory));
-      await readOneByOne(rpc, of, { from, to: Math.min(to, newest) }, memory, report);
+      const newest = Math.max(wanted, await newestEvent(rpc, filter, { from, to }, memory));
+      await readOneByOne(rpc, filter, { from, to: Math.min(to, newest) }, memory, report);
     }
   } catch (error) {
     if (report.end() === begin) throw error;
@@ -105,15 +111,15 @@ type Report = ReturnType<typeof emptyReport>;
 
 async function readRanges(
   rpc: Rpc,
-  of: Wanted,
+  wanted: Wanted,
   span: Span,
   memory: LogMemory,
   report: Report,
 ): Promise<void> {
   let ranges = 0;
   if (report.isFull()) return;
-  for await (const { until, logs } of rangesIn(rpc, of, span, memory.size)) {
-    if (logs === null) await readWhole(rpc, of, await blockAt(rpc, until), memory, report);
+  for await (const { until, logs } of rangesIn(rpc, wanted, span, memory.size)) {
+    if (logs === null) await readWhole(rpc, wanted, await blockAt(rpc, until), memory, report);
     else logs.every(report.take);
     report.reach(until);
     ranges += 1;
@@ -123,7 +129,7 @@ async function readRanges(
 
 async function readOneByOne(
   rpc: Rpc,
-  of: Wanted,
+  wanted: Wanted,
   { from, to }: Span,
   memory: LogMemory,
   report: Report,
@@ -133,17 +139,22 @@ async function readOneByOne(
     const block = await blockAt(rpc, number);
     // The chain has just changed. The next look sees how far it went back.
     if (parent !== null && (block.parentHash ?? parent.hash) !== parent.hash) return;
-    await readWhole(rpc, of, block, memory, report);
+    await readWhole(rpc, wanted, block, memory, report);
     report.reach(number, block.hash);
     parent = block;
   }
 }
 
 /** @returns the last block that is known to have events; 0 if there is none */
-async function newestEvent(rpc: Rpc, of: Wanted, span: Span, { size }: LogMemory): Promise<number> {
+async function newestEvent(
+  rpc: Rpc,
+  wanted: Wanted,
+  span: Span,
+  { size }: LogMemory,
+): Promise<number> {
   let newest = 0;
   try {
-    for await (const { until, logs } of rangesIn(rpc, of, span, size)) {
+    for await (const { until, logs } of rangesIn(rpc, wanted, span, size)) {
       newest = logs === null ? until : (logs.at(-1)?.block ?? newest);
     }
   } catch {
@@ -160,11 +171,11 @@ type Range = {
 
 async function* rangesIn(
   rpc: Rpc,
-  of: Wanted,
+  wanted: Wanted,
   { from, to }: Span,
   size: RangeSize,
 ): AsyncGenerator<Range> {
-  const { address, events } = of;
+  const { address, events } = wanted;
   const topics = [Object.keys(events)];
   for (let next = from; next <= to; ) {
     const until = Math.min(to, next + size.blocks() - 1);
@@ -172,7 +183,7 @@ async function* rangesIn(
     const blocks = until - next + 1;
     let logs: Range["logs"] = null;
     try {
-      logs = logsIn(await rpc("eth_getLogs", [{ address, topics, ...range }]), of);
+      logs = logsIn(await rpc("eth_getLogs", [{ address, topics, ...range }]), wanted);
       size.worked(blocks);
     } catch (error) {
       if (!isTooLarge(error)) throw error;
@@ -191,30 +202,30 @@ function isTooLarge(error: unknown): boolean {
 }
 
 /** @returns the last block before which there is nothing to read */
-async function emptyUntil(rpc: Rpc, of: Wanted, { empty }: LogMemory): Promise<number> {
-  const { block } = of.cursor;
-  const known = empty.get(of.source);
-  if (known === undefined || known.filter !== filterOf(of)) return block;
+async function emptyUntil(rpc: Rpc, wanted: Wanted, { empty }: LogMemory): Promise<number> {
+  const { block } = wanted.cursor;
+  const known = empty.get(wanted.source);
+  if (known === undefined || known.filter !== filterOf(wanted)) return block;
   if (block < known.from || block >= known.to.block) return block;
   const now = await headerOf(rpc, known.to.block);
   return now?.hash === known.to.hash ? known.to.block : block;
 }
 
 /** Call this when all blocks from the cursor to this one had no events. */
-export function rememberEmpty(of: Wanted, to: Block, { empty }: LogMemory): void {
-  empty.set(of.source, { filter: filterOf(of), from: of.cursor.block, to });
+export function rememberEmpty(wanted: Wanted, to: Block, { empty }: LogMemory): void {
+  empty.set(wanted.source, { filter: filterOf(wanted), from: wanted.cursor.block, to });
 }
 
 const filterOf = ({ address, events }: Wanted) => JSON.stringify([address, Object.keys(events)]);
 
 function readWhole(
   rpc: Rpc,
-  of: Wanted,
+  wanted: Wanted,
   { hash }: Block,
   { ahead }: LogMemory,
   { take }: Report,
 ): Promise<void> {
-  return readBlock(rpc, of, { hash, after: -1, ahead, take });
+  return readBlock(rpc, wanted, { hash, after: -1, ahead, take });
 }
 
 type BlockReading = {
@@ -225,18 +236,18 @@ type BlockReading = {
 };
 
 /** Reads one block, however many events it has. */
-async function readBlock(rpc: Rpc, of: Wanted, { hash, ahead, take, ...from }: BlockReading) {
-  const filter = { address: of.address, topics: [Object.keys(of.events)], blockHash: hash };
+async function readBlock(rpc: Rpc, wanted: Wanted, { hash, ahead, take, ...from }: BlockReading) {
+  const filter = { address: wanted.address, topics: [Object.keys(wanted.events)], blockHash: hash };
   for (let { after } = from; ; ) {
-    const known = ahead.get(of.source);
+    const known = ahead.get(wanted.source);
     const last = known?.isEnd ? Number.POSITIVE_INFINITY : (known?.logs.at(-1)?.logIndex ?? -1);
     const isKnown =
       known?.filter === JSON.stringify(filter) && known.after <= after && last > after;
-    const part = isKnown ? known : await readPart(rpc, of, filter, after);
-    ahead.set(of.source, part);
+    const part = isKnown ? known : await readPart(rpc, wanted, filter, after);
+    ahead.set(wanted.source, part);
     if (!part.logs.filter(({ logIndex }) => logIndex > after).every(take)) return;
     if (part.isEnd) {
-      ahead.delete(of.source);
+      ahead.delete(wanted.source);
       return;
     }
     after = part.logs.at(-1)?.logIndex ?? after;
@@ -244,11 +255,11 @@ async function readBlock(rpc: Rpc, of: Wanted, { hash, ahead, take, ...from }: B
 }
 
 /** Reads events in the chain's order, in which endpoints return them. */
-async function readPart(rpc: Rpc, of: Wanted, filter: object, after: number): Promise<Part> {
+async function readPart(rpc: Rpc, wanted: Wanted, filter: object, after: number): Promise<Part> {
   const logs: Log[] = [];
   let [weight, isEnd] = [0, true];
   await rpc("eth_getLogs", [filter], (item) => {
-    const [one] = logsIn([item], of);
+    const [one] = logsIn([item], wanted);
     if (one === undefined || one.logIndex <= (logs.at(-1)?.logIndex ?? after)) return true;
     logs.push(one);
     weight += weightOf(one);

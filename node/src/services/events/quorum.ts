@@ -72,8 +72,8 @@ export function takeSeen(c: Working<LogReport>): void {
   const total = cursor.total + stored.length;
   c.chainCursors.set(name, { ...newest, version: c.index, total, before });
   for (const member of c.cluster.members) {
-    const told = c.told.get(`${name}/${member}`);
-    if (told?.version === version) judge(c, { source: name, member }, told.seals, before.seals);
+    const report = c.told.get(`${name}/${member}`);
+    if (report?.version === version) judge(c, { source: name, member }, report.seals, before.seals);
   }
   if (newest.timestamp > (c.chainTime.get()?.timestamp ?? 0)) c.chainTime.set(newest);
   wakeHandlers(c);
@@ -122,8 +122,8 @@ function tell<Of extends { readonly block: number }>(
 ): readonly Of[] {
   const { source: name, version } = input;
   const id = `${name}/${member}`;
-  const said = { version, seals };
-  if (!isDeepStrictEqual(told.get(id), said)) told.set(id, said);
+  const report = { version, seals };
+  if (!isDeepStrictEqual(told.get(id), report)) told.set(id, report);
   const words = cluster.members.map((one) => told.get(`${name}/${one}`));
   return blocks.filter(({ block: at }) => {
     const alike = words.filter((word) => word?.version === version && word.seals[at] === seals[at]);
@@ -148,15 +148,15 @@ function judge(
 
 function store(c: Working<LogReport>, logs: readonly Log[], total: number): void {
   const { source: name } = c.input;
-  const of = c.sources.get(name);
-  const read = readerOf(of?.events ?? {});
+  const source = c.sources.get(name);
+  const read = readerOf(source?.events ?? {});
   for (const [at, { topics, data, ...where }] of logs.entries()) {
     const nth = total + at + 1;
     c.chainEvents.set(newestFirst(name, nth), {
       source: name,
       nth,
       ...read({ topics, data }),
-      contract: of?.address ?? "",
+      contract: source?.address ?? "",
       ...where,
       state: "confirmed",
     });

@@ -11,31 +11,31 @@ export type RangeSize = {
 };
 
 /** After so many ranges of the longest size, a longer one is tried. The pause doubles each time that is refused. */
-const patience = { least: 4, most: 128 } as const;
+const retryAfter = { least: 4, most: 128 } as const;
 
 /** @param most the first size that is tried */
 export function rangeSize(most: number): RangeSize {
   let size = most;
   let allowed = 0;
   let tooLong = Number.POSITIVE_INFINITY;
-  let [patient, sinceTried]: [number, number] = [patience.least, 0];
+  let [readsToRetry, sinceTried]: [number, number] = [retryAfter.least, 0];
 
   function worked(blocks: number): void {
     // A shorter range, such as the last one before the newest block, tells nothing.
     if (blocks < size) return;
     allowed = size;
-    if (tooLong <= allowed) [tooLong, patient] = [Number.POSITIVE_INFINITY, patience.least];
+    if (tooLong <= allowed) [tooLong, readsToRetry] = [Number.POSITIVE_INFINITY, retryAfter.least];
     if (tooLong > allowed + 1) {
       size = Math.min(most, 2 * allowed, Math.floor((allowed + tooLong) / 2));
       return;
     }
     sinceTried += 1;
-    if (sinceTried === patient) [size, sinceTried] = [2 * allowed, 0];
+    if (sinceTried === readsToRetry) [size, sinceTried] = [2 * allowed, 0];
   }
 
   function refused(blocks: number): void {
     if (blocks >= tooLong) {
-      patient = Math.min(patience.most, 2 * patient);
+      readsToRetry = Math.min(retryAfter.most, 2 * readsToRetry);
       size = Math.max(1, allowed);
       return;
     }

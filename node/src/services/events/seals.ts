@@ -48,6 +48,6 @@ export function sealsOf({ blocks, logs }: Pick<LogReport, "blocks" | "logs">): S
   );
 }
 
-function digest(of: readonly unknown[]): string {
-  return createHash("sha256").update(JSON.stringify(of)).digest("hex").slice(0, sealCharacters);
+function digest(parts: readonly unknown[]): string {
+  return createHash("sha256").update(JSON.stringify(parts)).digest("hex").slice(0, sealCharacters);
 }

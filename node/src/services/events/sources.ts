@@ -22,8 +22,8 @@ const drop = base.timer("drop", dropped, (c) => {
       count += 1;
     }
   }
-  const of = c.sources.get(source);
-  if (again && of !== undefined) begin(c, source, of);
+  const followed = c.sources.get(source);
+  if (again && followed !== undefined) begin(c, source, followed);
   else c.sources.delete(source);
 });
 
@@ -48,9 +48,9 @@ type Working = Pick<
   "sources" | "chainCursors" | "chainHandlers" | "at" | "now" | "index"
 >;
 
-export function begin(c: Working, name: string, of: Source): void {
-  c.sources.set(name, of);
-  const before = { block: of.startBlock - 1, hash: "", timestamp: 0 };
+export function begin(c: Working, name: string, followed: Source): void {
+  c.sources.set(name, followed);
+  const before = { block: followed.startBlock - 1, hash: "", timestamp: 0 };
   c.chainCursors.set(name, { ...before, version: c.index, total: 0 });
 }
 

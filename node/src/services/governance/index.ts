@@ -91,8 +91,8 @@ export const governance = withCallsToSign(base)
         earnedPerToken: perToken(earnedNow(c)),
         earnedPerTokenIn30Days: perToken(earnedLately(c)),
       };
-      const ifFollowed = <Its>(source: keyof typeof contracts, its: Its) =>
-        isFollowed(c, source) ? its : null;
+      const ifFollowed = <Value>(source: keyof typeof contracts, value: Value) =>
+        isFollowed(c, source) ? value : null;
       return {
         supply: ifFollowed("clustertoken", supplyIn(c)),
         stakes: ifFollowed("staking", { ...stakes, ...earnings }),
@@ -126,7 +126,7 @@ export const governance = withCallsToSign(base)
     },
     (c) =>
       (isFollowed(c, "governor") ? [...c.proposals.entries()] : [])
-        .map(([, its]) => standing(c, its))
+        .map(([, proposal]) => standing(c, proposal))
         .sort(byUrgency)
         .slice(0, listedMax),
   )
@@ -136,12 +136,12 @@ export const governance = withCallsToSign(base)
     (c) => {
       const { id } = c.params;
       const known = isFollowed(c, "governor") ? c.proposals.get(id) : undefined;
-      const its = known ?? c.refuse(404, "proposal.unknown", unknownProposal(id));
+      const proposal = known ?? c.refuse(404, "proposal.unknown", unknownProposal(id));
       const votes = [...c.votes.entries(`${id}/`)];
       const voters = votes.map(([place, vote]) => ({
         voter: place.slice(place.lastIndexOf("/") + 1),
         ...vote,
       }));
-      return { ...standing(c, its), ...c.proposed.get(id), voters: voters.reverse() };
+      return { ...standing(c, proposal), ...c.proposed.get(id), voters: voters.reverse() };
     },
   );

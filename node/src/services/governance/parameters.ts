@@ -39,9 +39,9 @@ export function parametersIn(changes: Changes): Readonly<Record<string, number>>
 
 /** The values in force. */
 export function followedIn(changes: Changes): Followed {
-  const said = parametersIn(changes);
+  const changed = parametersIn(changes);
   const all = Object.entries(followed).map(([name, { value, least, most }]) => {
-    return [name, Math.min(most, Math.max(least, said[name] ?? value))];
+    return [name, Math.min(most, Math.max(least, changed[name] ?? value))];
   });
   return Object.fromEntries(all);
 }

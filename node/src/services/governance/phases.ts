@@ -21,12 +21,12 @@ export type Knowing = Pick<
 export const noVotes: Tally = { against: "0", for: "0", abstain: "0", voters: 0 };
 
 /** A proposal with its votes, and the `quorum` that votes for it and abstentions have to reach together. */
-export function standing(c: Knowing, { operation, extendedTo, ...its }: Proposal) {
+export function standing(c: Knowing, { operation, extendedTo, ...rest }: Proposal) {
   const done = operation === null ? undefined : c.operations.get(operation);
-  const outcome = its.outcome ?? done ?? null;
-  const votes = c.tallies.get(its.id) ?? noVotes;
-  const endsAt = Math.max(its.endsAt, extendedTo ?? 0);
-  const proposal = { ...its, endsAt, outcome, quorum: its.quorum ?? quorumNow(c), votes };
+  const outcome = rest.outcome ?? done ?? null;
+  const votes = c.tallies.get(rest.id) ?? noVotes;
+  const endsAt = Math.max(rest.endsAt, extendedTo ?? 0);
+  const proposal = { ...rest, endsAt, outcome, quorum: rest.quorum ?? quorumNow(c), votes };
   const phase = phaseOf(proposal, secondsNow(c));
   const isOver = secondsNow(c) > endsAt + (c.expiry.get() ?? Number.POSITIVE_INFINITY);
   const isExpired = isOver && (phase === "succeeded" || phase === "queued");
@@ -35,12 +35,12 @@ export function standing(c: Knowing, { operation, extendedTo, ...its }: Proposal
 
 type Standing = Omit<Proposal, "operation" | "extendedTo"> & { readonly votes: Tally };
 
-function phaseOf(its: Standing, nowSeconds: number): Phase {
-  if (its.outcome !== null) return its.outcome;
-  if (its.readyAt !== null) return "queued";
-  if (nowSeconds <= its.startsAt) return "pending";
-  if (nowSeconds <= its.endsAt) return "active";
-  return isCarried(its) ? "succeeded" : "defeated";
+function phaseOf(proposal: Standing, nowSeconds: number): Phase {
+  if (proposal.outcome !== null) return proposal.outcome;
+  if (proposal.readyAt !== null) return "queued";
+  if (nowSeconds <= proposal.startsAt) return "pending";
+  if (nowSeconds <= proposal.endsAt) return "active";
+  return isCarried(proposal) ? "succeeded" : "defeated";
 }
 
 function isCarried({ quorum, votes }: Standing): boolean {
@@ -69,9 +69,9 @@ export function isGoingOn(phase: Phase): boolean {
 export function keepQuorums(c: Books): void {
   const quorum = quorumNow(c);
   if (quorum === null) return;
-  for (const [id, its] of c.proposals.entries()) {
-    const hasBegun = secondsNow(c) > its.startsAt;
-    if (its.quorum === null && hasBegun) c.proposals.set(id, { ...its, quorum });
+  for (const [id, proposal] of c.proposals.entries()) {
+    const hasBegun = secondsNow(c) > proposal.startsAt;
+    if (proposal.quorum === null && hasBegun) c.proposals.set(id, { ...proposal, quorum });
   }
 }
 

@@ -110,24 +110,24 @@ export const proposerMark = (proposer: string): string => `#proposer=${proposer.
 const mark = /#proposer=0x[0-9a-f]{40}$/i;
 
 function keep(c: Books, id: string, { args, contract }: ChainEvent): void {
-  const its = created.parse(args);
-  const { proposer, targets, values, calldatas } = its;
+  const event = created.parse(args);
+  const { proposer, targets, values, calldatas } = event;
   const calls = targets.map((to, at) => ({
     to,
     value: values[at] ?? "0",
     data: calldatas[at] ?? "0x",
   }));
-  const hashes = hashesOf(id, its, contract);
+  const hashes = hashesOf(id, event, contract);
   const isCut = hashes.descriptionHash === null;
-  const whole = { description: its.description.replace(mark, ""), isCut, calls };
+  const whole = { description: event.description.replace(mark, ""), isCut, calls };
   c.proposed.set(id, startOf(whole, kept));
   c.proposals.set(id, {
     id,
     proposer,
     ...startOf(whole, listed),
     ...hashes,
-    startsAt: its.voteStart,
-    endsAt: its.voteEnd,
+    startsAt: event.voteStart,
+    endsAt: event.voteEnd,
     extendedTo: null,
     readyAt: null,
     outcome: null,
@@ -192,9 +192,9 @@ type ProposalContent = Pick<
 >;
 
 /** A proposal's id is the hash of its content. Both are null if the stored content is incomplete. */
-function hashesOf(id: string, { description, ...its }: ProposalContent, governor: string) {
+function hashesOf(id: string, { description, ...content }: ProposalContent, governor: string) {
   const hash = Hash.keccak256(Hex.fromString(description));
-  const calls = [its.targets, its.values.map(BigInt), its.calldatas] as const;
+  const calls = [content.targets, content.values.map(BigInt), content.calldatas] as const;
   const encoded = AbiParameters.encode(proposed, [...calls, hash] as never);
   if (BigInt(Hash.keccak256(encoded)) !== BigInt(id)) {
     return { descriptionHash: null, operation: null };

@@ -31,10 +31,10 @@ const counted = z.object({ delegate: z.string(), previousVotes: amount, newVotes
 export function onToken({ balances }: Books, { name, args, state }: ChainEvent): void {
   if (name !== "Transfer") return;
   const { from, to, value } = transfer.parse(args);
-  const its = state === "reverted" ? -value : value;
+  const signed = state === "reverted" ? -value : value;
   for (const [account, change] of [
-    [from, -its],
-    [to, its],
+    [from, -signed],
+    [to, signed],
   ] as const) {
     const balance = sum(balances.get(account), change);
     // Anyone can transfer an amount of 0 between any two accounts.
@@ -71,13 +71,13 @@ export function onStaking(c: Books, event: ChainEvent): void {
       earn(c, (sign * amount * parts) / BigInt(totalsIn(c).staked));
     }
   } else if (name === "SharingChanged") {
-    const { earnedPerUnit, ...its } = changed.parse(args);
-    c.sharing.set(state === "reverted" ? sharingBefore(c, event) : its);
+    const { earnedPerUnit, ...rest } = changed.parse(args);
+    c.sharing.set(state === "reverted" ? sharingBefore(c, event) : rest);
     earn(c, sign * earnedPerUnit);
   } else if (name === "RewardClaimed") {
     const { account, amount } = moved.parse(args);
-    const its = c.stakes.get(account) ?? none;
-    c.stakes.set(account, { ...its, claimed: sum(its.claimed, sign * amount) });
+    const held = c.stakes.get(account) ?? none;
+    c.stakes.set(account, { ...held, claimed: sum(held.claimed, sign * amount) });
     addToTotals(c, { claimed: sign * amount });
   } else if (name === "DelegateVotesChanged") {
     const { delegate, previousVotes, newVotes } = counted.parse(args);
@@ -149,9 +149,9 @@ export const perToken = (perUnit: string): string => String(BigInt(perUnit) / 10
 
 /** Adds `claimable`: the reward in wei that can be paid now. */
 export function stakeOf(c: Earning, stake: Stake = none) {
-  const { notEarned, ...its } = stake;
-  const earned = BigInt(its.staked) * BigInt(earnedNow(c)) - BigInt(notEarned);
-  return { ...its, claimable: String(earned / parts - BigInt(its.claimed)) };
+  const { notEarned, ...rest } = stake;
+  const earned = BigInt(rest.staked) * BigInt(earnedNow(c)) - BigInt(notEarned);
+  return { ...rest, claimable: String(earned / parts - BigInt(rest.claimed)) };
 }
 
 function move(
@@ -159,12 +159,12 @@ function move(
   account: string,
   { staked = 0n, cooling = 0n }: { readonly staked?: bigint; readonly cooling?: bigint },
 ): void {
-  const its = c.stakes.get(account) ?? none;
+  const held = c.stakes.get(account) ?? none;
   c.stakes.set(account, {
-    ...its,
-    staked: sum(its.staked, staked),
-    cooling: sum(its.cooling, cooling),
-    notEarned: sum(its.notEarned, staked * BigInt(totalsIn(c).earnedPerUnit)),
+    ...held,
+    staked: sum(held.staked, staked),
+    cooling: sum(held.cooling, cooling),
+    notEarned: sum(held.notEarned, staked * BigInt(totalsIn(c).earnedPerUnit)),
   });
   addToTotals(c, { staked, cooling });
 }

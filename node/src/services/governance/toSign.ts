@@ -65,11 +65,11 @@ const one = z.strictObject({ proposal: whole });
 /** Open, because anyone may see what they could sign. */
 const open = true;
 
-export function withCallsToSign<Asked>(base: Service<typeof books, Asked>) {
+export function withCallsToSign<Calls>(base: Service<typeof books, Calls>) {
   return withVotes(withStakes(withSteps(base)));
 }
 
-function withSteps<Asked>(base: Service<typeof books, Asked>) {
+function withSteps<Calls>(base: Service<typeof books, Calls>) {
   return base
     .query(
       "POST /api/v1/governance/queue",
@@ -83,7 +83,7 @@ function withSteps<Asked>(base: Service<typeof books, Asked>) {
     );
 }
 
-function withStakes<Asked>(base: Service<typeof books, Asked>) {
+function withStakes<Calls>(base: Service<typeof books, Calls>) {
   return base
     .query(
       "POST /api/v1/governance/stake",
@@ -123,7 +123,7 @@ function withStakes<Asked>(base: Service<typeof books, Asked>) {
     );
 }
 
-function withVotes<Asked>(base: Service<typeof books, Asked>) {
+function withVotes<Calls>(base: Service<typeof books, Calls>) {
   return base
     .query(
       "POST /api/v1/governance/vote",
@@ -153,8 +153,8 @@ function withVotes<Asked>(base: Service<typeof books, Asked>) {
         const { proposal, side, reason, voter, nonce } = c.body;
         const governor = contractOf(c, "governor");
         requireInTime(c, "vote");
-        const said = [BigInt(proposal), sides.indexOf(side), reason] as const;
-        const answer = toSign(c, [[governor, AbiFunction.encodeData(vote, said)]]);
+        const args = [BigInt(proposal), sides.indexOf(side), reason] as const;
+        const answer = toSign(c, [[governor, AbiFunction.encodeData(vote, args)]]);
         if (voter === undefined || nonce === undefined) return answer;
         const { chainId } = answer;
         const typedData = ballotToSign({ chainId, governor }, { proposal, side, voter, nonce });
@@ -206,11 +206,11 @@ const inTime = {
 /** A transaction that can only fail would still cost its sender. */
 function requireInTime(c: About, step: keyof typeof inTime): Proposal {
   const id = c.body.proposal;
-  const its = c.proposals.get(id);
-  if (its === undefined) return c.refuse(404, "proposal.unknown", unknownProposal(id));
-  const { phase } = standing(c, its);
+  const proposal = c.proposals.get(id);
+  if (proposal === undefined) return c.refuse(404, "proposal.unknown", unknownProposal(id));
+  const { phase } = standing(c, proposal);
   const phases: readonly Phase[] = inTime[step];
-  if (phases.includes(phase)) return its;
+  if (phases.includes(phase)) return proposal;
   const detail = `the proposal is ${phase}: expected one that is ${phases.at(-1)}`;
   return c.refuse(409, "proposal.phase", { id, phase, detail });
 }

@@ -62,10 +62,10 @@ export function amountsOf({
   shownTokens,
 }: Pick<QueryContext<Kept, unknown, unknown>, keyof Kept>) {
   const rows = (shownTokens.get() ?? [coin]).flatMap((token) => {
-    const its = amounts.get(token);
-    return its === undefined ? [] : [{ token, its }];
+    const amount = amounts.get(token);
+    return amount === undefined ? [] : [{ token, amount }];
   });
-  const each = (of: keyof Row) =>
-    Object.fromEntries(rows.map(({ token, its }) => [token, its[of]]));
+  const each = (column: keyof Row) =>
+    Object.fromEntries(rows.map(({ token, amount }) => [token, amount[column]]));
   return { escrowed: each("escrowed"), paid: each("paid"), refunded: each("refunded") };
 }

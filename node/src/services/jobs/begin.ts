@@ -13,22 +13,26 @@ import type { Description, Job } from "./schema.ts";
 import { startByMs } from "./tiers.ts";
 import { noTotals } from "./totals.ts";
 
-export function create(c: Books & Pick<JobCall, "refuse">, by: string, its: Description): Job {
+export function create(
+  c: Books & Pick<JobCall, "refuse">,
+  by: string,
+  description: Description,
+): Job {
   const chainNow = chainNowOf(c);
-  if (its.deadline <= chainNow) {
-    const detail = `expected a deadline after ${chainNow}, which is now, got ${its.deadline}`;
+  if (description.deadline <= chainNow) {
+    const detail = `expected a deadline after ${chainNow}, which is now, got ${description.deadline}`;
     c.refuse(400, "job.tooLate", { detail, now: chainNow });
   }
   const number = nextNumber(c);
-  const { deadline, reviewSeconds, provider } = its;
+  const { deadline, reviewSeconds, provider } = description;
   const terms = { deadline, reviewSeconds, provider, reward: "0", token: null, chain: null };
   const job = { ...blank(c, `j${number}`, number), ...terms, creator: by, endsAt: deadline };
-  c.descriptions.set(job.id, its);
-  return write(c, null, described(c, job, its), { event: "created", by });
+  c.descriptions.set(job.id, description);
+  return write(c, null, described(c, job, description), { event: "created", by });
 }
 
 /** Anyone may submit the description, because its hash is on the chain. @param sent as it came, without defaults */
-export function describe(c: Books & JobCall, sent: unknown, its: Description): Job {
+export function describe(c: Books & JobCall, sent: unknown, description: Description): Job {
   const job = findJob(c);
   const expected = job.chain?.descriptionHash;
   const hash = Hash.keccak256(Hex.fromString(sortedJson(unsigned(sent))));
@@ -38,12 +42,12 @@ export function describe(c: Books & JobCall, sent: unknown, its: Description): J
   }
   if (job.kind !== null) return job;
   if (job.status !== "open") return refuseState(c, job);
-  c.descriptions.set(job.id, its);
-  return write(c, job, described(c, job, its), { event: "described", by: null });
+  c.descriptions.set(job.id, description);
+  return write(c, job, described(c, job, description), { event: "described", by: null });
 }
 
-function described({ now }: Books, job: Job, its: Description): Job {
-  const { kind, requirements, priority, minReputation, provider, replication, tier } = its;
+function described({ now }: Books, job: Job, description: Description): Job {
+  const { kind, requirements, priority, minReputation, provider, replication, tier } = description;
   return {
     ...job,
     kind,
@@ -60,7 +64,7 @@ function described({ now }: Books, job: Job, its: Description): Job {
 }
 
 const nobody = `0x${"0".repeat(40)}`;
-const someone = address.transform((its) => (its === nobody ? null : its));
+const someone = address.transform((given) => (given === nobody ? null : given));
 const numbered = z.object({ id: z.string() });
 const funded = numbered.extend({
   /** The contract looks up the outcome by this hash. */
@@ -130,7 +134,7 @@ function onFunded(c: Books, event: ChainEvent, args: z.output<typeof funded>): v
   const isOther = known !== undefined && known.chain !== null && known.chain.book !== book;
   if (state === "reverted" || (isOther && !isFinal(known))) return;
   const before = known && (happen(c, known, { kind: "reverted" }, null) ?? known);
-  for (const its of [c.descriptions, c.outputs]) its.delete(id);
+  for (const table of [c.descriptions, c.outputs]) table.delete(id);
   const { descriptionHash, inputCid, ...terms } = spec;
   const number = before?.number ?? nextNumber(c);
   const onChain = { book, id: args.id, descriptionHash, inputCid, funding };

@@ -126,9 +126,9 @@ export function write(
 
 /** Writes a job without a row of history, as for signs of life. */
 export function keep(c: Books, before: Job | null, job: Job): void {
-  const [old, its] = [before === null ? [] : placesOf(before), placesOf(job)];
-  for (const place of old) if (!its.includes(place)) c.lookup.delete(place);
-  for (const place of its) if (!old.includes(place)) c.lookup.set(place, job.id);
+  const [old, current] = [before === null ? [] : placesOf(before), placesOf(job)];
+  for (const place of old) if (!current.includes(place)) c.lookup.delete(place);
+  for (const place of current) if (!old.includes(place)) c.lookup.set(place, job.id);
   c.jobs.set(job.id, job);
 }
 
@@ -138,9 +138,9 @@ export function catchUp(c: Books, job: Job): Job {
   const event = moment === null ? null : overdue(job, moment);
   if (moment !== null && event?.kind === "lost" && job.leaseTerm !== c.term) {
     // Without a leader no worker could be heard, so the lease starts again.
-    const its = { ...job, ...leaseFrom(moment) };
-    keep(c, job, its);
-    return its;
+    const leased = { ...job, ...leaseFrom(moment) };
+    keep(c, job, leased);
+    return leased;
   }
   const changed = event === null ? null : happen(c, job, event, null);
   return changed === null ? job : catchUp(c, changed);
@@ -195,7 +195,7 @@ function judgementsOf(job: Job, changed: Job, event: Event): readonly Judged[] {
 }
 
 /** All workers with the same result share its praise or blame, but not its pay. */
-function verdictsOn({ id: job, status, worker, answers, ...its }: Job): readonly Judged[] {
+function verdictsOn({ id: job, status, worker, answers, ...rest }: Job): readonly Judged[] {
   const result = answers.find((each) => each.worker === worker)?.digest;
   const [same, others] = [
     answers.filter(({ digest }) => digest === result),
@@ -203,8 +203,8 @@ function verdictsOn({ id: job, status, worker, answers, ...its }: Job): readonly
   ];
   const rejected = { job, reason: "rejected" } as const;
   if (status !== "confirmed") return same.map((each) => [each.worker, rejected]);
-  const confirmed = { job, reason: "confirmed", quality: its.quality } as const;
-  const earned = { token: its.token ?? nobody, amount: its.reward };
+  const confirmed = { job, reason: "confirmed", quality: rest.quality } as const;
+  const earned = { token: rest.token ?? nobody, amount: rest.reward };
   return [
     ...same.map(
       ({ worker: by }): Judged => [by, by === worker ? { ...confirmed, earned } : confirmed],

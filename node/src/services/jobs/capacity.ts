@@ -15,9 +15,9 @@ const books = { capacity, jobs, lookup };
 type Books = Pick<TimerContext<typeof books, unknown>, keyof typeof books | "now">;
 
 /** Counts the time between two signs of life. Time after the last one does not count. */
-export function countUse(c: Books, { address, active, free, lastSeenMs, ...its }: Worker): void {
+export function countUse(c: Books, { address, active, free, lastSeenMs, ...rest }: Worker): void {
   if (!active || !free) return;
-  const { cpu } = its.capabilities;
+  const { cpu } = rest.capabilities;
   const held = [...c.lookup.entries(`held/${address}/`)].map(([, id]) => c.jobs.get(id));
   const atWork = held.filter((job) => job?.status === "preparing" || job?.status === "running");
   const taken = atWork.reduce((sum, job) => sum + (job?.requirements?.cpu ?? 0), 0);
@@ -34,14 +34,14 @@ export function countUse(c: Books, { address, active, free, lastSeenMs, ...its }
 /** For the last 30 days with any capacity. @returns `usedShare` is null if there was none */
 export function usageOf(c: { readonly capacity: Rows<z.output<typeof use>> }) {
   const days = [...c.capacity.entries()].slice(-30);
-  const sum = (of: keyof z.output<typeof use>) =>
-    days.reduce((total, [, day]) => total + day[of], 0);
+  const sum = (resource: keyof z.output<typeof use>) =>
+    days.reduce((total, [, day]) => total + day[resource], 0);
   const inHours = ({ offered, used }: z.output<typeof use>) => ({
     coreHoursOffered: offered / hourMs,
     coreHoursUsed: used / hourMs,
   });
   return {
     usedShare: sum("offered") === 0 ? null : sum("used") / sum("offered"),
-    byDay: Object.fromEntries(days.map(([day, its]) => [day, inHours(its)])),
+    byDay: Object.fromEntries(days.map(([day, used]) => [day, inHours(used)])),
   };
 }

@@ -66,17 +66,19 @@ export function change(c: Books & JobCall, job: Job, { paused, priority }: Chang
   if (isFinal(job)) return refuseState(c, job);
   // A paused job cannot be offered, so the offer is withdrawn.
   const isWithdrawn = paused === true && job.status === "assigned";
-  const its = isWithdrawn ? moved(c, job, { kind: "released" }, job.creator) : job;
-  const asked = {
-    paused: paused ?? its.paused,
-    priority: priority ?? its.priority,
-    wasPaused: its.wasPaused || paused === true,
+  const released = isWithdrawn ? moved(c, job, { kind: "released" }, job.creator) : job;
+  const call = {
+    paused: paused ?? released.paused,
+    priority: priority ?? released.priority,
+    wasPaused: released.wasPaused || paused === true,
     // Nobody could begin it while it was paused.
-    ...(its.paused && paused === false && its.tier && { startByMs: startByMs(its.tier, c.now) }),
+    ...(released.paused &&
+      paused === false &&
+      released.tier && { startByMs: startByMs(released.tier, c.now) }),
   };
   // The worker did not decline the offer.
-  const changed = { ...its, ...asked, passedBy: job.passedBy };
-  keep(c, its, changed);
+  const changed = { ...released, ...call, passedBy: job.passedBy };
+  keep(c, released, changed);
   planSoon(c);
   return changed;
 }

@@ -43,8 +43,8 @@ export const jobs = base
     // Not open, because it costs nothing, but takes room. Strangers pay on the chain.
     { about: "has a job done without money", body: complete(description.extend(spoken)) },
     (c) => {
-      const { by: _by, nonce: _nonce, signature: _signature, ...its } = c.body;
-      const job = create(c, speakerOf(c), its);
+      const { by: _by, nonce: _nonce, signature: _signature, ...fields } = c.body;
+      const job = create(c, speakerOf(c), fields);
       return viewOf(c, job);
     },
   )
@@ -62,10 +62,10 @@ export const jobs = base
     { open, about: "what a worker has, had, or failed at", query: z.object(page) },
     function* (c) {
       const worker = c.params.address.toLowerCase();
-      const its = yield* listed(c, { ...c.query, worker });
+      const page = yield* listed(c, { ...c.query, worker });
       // A worker may be deleted while its jobs remain.
-      if (its.length === 0) workerAt(c, worker);
-      return its;
+      if (page.length === 0) workerAt(c, worker);
+      return page;
     },
   )
   .query(
@@ -128,8 +128,8 @@ export const jobs = base
       body: complete(description.extend(z.object(spoken).partial().shape)),
     },
     (c) => {
-      const { by: _by, nonce: _nonce, signature: _signature, ...its } = c.body;
-      const job = describe(c, c.sent.body, its);
+      const { by: _by, nonce: _nonce, signature: _signature, ...fields } = c.body;
+      const job = describe(c, c.sent.body, fields);
       return viewOf(c, job);
     },
   )

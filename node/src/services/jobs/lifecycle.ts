@@ -115,9 +115,9 @@ const ways: Readonly<Record<Status, { readonly [Kind in Event["kind"]]?: Way }>>
 export function after(job: Job, event: Event, moment: Moment): Job | null {
   const way = ways[job.status][event.kind];
   if (way === undefined) return null;
-  const its = { ...job, ...told(job, event, moment) };
-  const status = typeof way === "function" ? way(its) : way;
-  const changed = { ...its, status };
+  const next = { ...job, ...changesBy(job, event, moment) };
+  const status = typeof way === "function" ? way(next) : way;
+  const changed = { ...next, status };
   if (status === "open") {
     return { ...changed, worker: null, fence: null, ...noLease, progress: 0 };
   }
@@ -156,7 +156,7 @@ export function leaseFrom({ nowMs, term }: Pick<Moment, "nowMs" | "term">) {
   return { leaseEndsMs: nowMs + leaseMs, leaseTerm: term };
 }
 
-function told(job: Job, event: Event, moment: Moment): Partial<Job> {
+function changesBy(job: Job, event: Event, moment: Moment): Partial<Job> {
   const had = job.worker === null ? [] : [job.worker];
   const [failed, passed] = [
     [...job.failedBy, ...had].slice(-failedByMax),

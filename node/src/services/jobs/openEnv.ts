@@ -26,11 +26,11 @@ const requestBytesMax = 4_096;
 
 /** The call changes nothing. If somebody repeats it, the answer is still readable only by the worker. */
 export async function envFor(
-  asked: Served<{ readonly id: string }>,
+  call: Served<{ readonly id: string }>,
   at: MemberContext,
 ): Promise<Response> {
-  const { params, refuse } = asked;
-  const sent = jsonIn(await asked.read(requestBytesMax));
+  const { params, refuse } = call;
+  const sent = jsonIn(await call.read(requestBytesMax));
   const read = readAs(request, "body", sent);
   if ("problems" in read)
     return refuse(400, "request.invalid", { detail: read.problems.join("; ") });

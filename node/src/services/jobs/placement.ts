@@ -48,8 +48,8 @@ export function placeOpen(c: Books): void {
   for (const { job, worker } of planned(c, {}).assignments) {
     const open = c.jobs.get(job);
     // An unproven worker gets only one job at a time, so this checks again after each offer.
-    const its = c.workers.get(worker);
-    if (open === undefined || its === undefined || whyNot(c, its, open) !== null) continue;
+    const known = c.workers.get(worker);
+    if (open === undefined || known === undefined || whyNot(c, known, open) !== null) continue;
     happen(c, open, { kind: "offered", worker }, null);
   }
   if (openCount > plannedMax.jobs) planSoon(c, turnMs);
@@ -95,10 +95,10 @@ export function planned(c: PlanTables & { readonly now: number }, options: Optio
   const { first = [], last = [] } = Object.groupBy(hostsFor(c, waiting), ({ passedMs }) =>
     passedMs !== null && c.now < passedMs + passedOverMs ? "last" : "first",
   );
-  const planFor = (workers: readonly Worker[], its: readonly Planned[]) =>
+  const planFor = (workers: readonly Worker[], planned: readonly Planned[]) =>
     plan(
       workers.map((worker) => hostOf(c, worker)),
-      its,
+      planned,
       options,
     );
   if (first.length === 0) return planFor(last, waiting);
@@ -119,8 +119,8 @@ export function planned(c: PlanTables & { readonly now: number }, options: Optio
 function hostsFor(c: PlanTables, waiting: readonly Planned[]): readonly Worker[] {
   const some = someOf(c.workers, "0x", plannedMax.workers, isFree);
   const named = waiting.map(({ provider }) => (provider === null ? null : c.workers.get(provider)));
-  const all = [...some, ...named.filter((its) => its != null).filter(isFree)];
-  return [...new Map(all.map((its) => [its.address, its])).values()];
+  const all = [...some, ...named.filter((candidate) => candidate != null).filter(isFree)];
+  return [...new Map(all.map((candidate) => [candidate.address, candidate])).values()];
 }
 
 const isFree = ({ active, free }: Worker): boolean => active && free;
@@ -182,9 +182,9 @@ export function availableTo(c: PlanTables, worker: Worker): readonly Job[] {
 export function whyNot(c: PlanTables, worker: Worker, job: Job): string | null {
   if (job.paused) return "it is paused";
   if (job.chain?.isTakenBack) return "the chain took back the block that it was funded in";
-  const its = asPlanned(job, []);
-  if (its === null) return "its description is still to come";
-  return plan([hostOf(c, worker)], [its]).waiting[0]?.why ?? null;
+  const planned = asPlanned(job, []);
+  if (planned === null) return "its description is still to come";
+  return plan([hostOf(c, worker)], [planned]).waiting[0]?.why ?? null;
 }
 
 /** The open jobs. @param avoid returns workers to exclude, besides those that had their turn */
@@ -195,8 +195,8 @@ function plannable(c: PlanTables, avoid: (job: Job) => readonly string[]): reado
   });
 }
 
-function hostOf({ jobs, lookup }: PlanTables, its: Worker): Host {
-  const { address, capabilities, latencyMs, minReward, ...worker } = its;
+function hostOf({ jobs, lookup }: PlanTables, candidate: Worker): Host {
+  const { address, capabilities, latencyMs, minReward, ...worker } = candidate;
   const { cpu, memoryMb, gpuModel, vramMb, docker, wasm, network } = capabilities;
   const free = { cpu, memoryMb, vramMb };
   for (const [, id] of lookup.entries(`held/${address}/`)) {
@@ -204,7 +204,7 @@ function hostOf({ jobs, lookup }: PlanTables, its: Worker): Host {
     free.cpu -= requirements?.cpu ?? 0;
     free.memoryMb -= requirements?.memoryMb ?? 0;
     free.vramMb -= requirements?.vramMb ?? 0;
-    if (!isProven(its)) free.cpu = 0;
+    if (!isProven(candidate)) free.cpu = 0;
   }
   return {
     address,

@@ -127,20 +127,22 @@ const strategies: Readonly<Record<Strategy, Weights>> = {
 export function plan(
   workers: readonly Worker[],
   jobs: readonly Job[],
-  { strategy = "spread", weights: asked = {}, seed = 1, evaluationsMax = 500 }: Options = {},
+  { strategy = "spread", weights: givenWeights = {}, seed = 1, evaluationsMax = 500 }: Options = {},
 ): Plan {
   const board = boardOf(workers, jobs);
   const usual = strategies[strategy];
   const weights = {
-    latency: asked.latency ?? usual.latency,
-    load: asked.load ?? usual.load,
-    trust: asked.trust ?? usual.trust,
-    cost: asked.cost ?? usual.cost,
+    latency: givenWeights.latency ?? usual.latency,
+    load: givenWeights.load ?? usual.load,
+    trust: givenWeights.trust ?? usual.trust,
+    cost: givenWeights.cost ?? usual.cost,
   };
   if (strategy !== "pareto") {
     return planOf(board, { layout: layOut(board, bestHost(weights)), front: 1 }, weights);
   }
-  const seeds = [weights, ...Object.values(strategies)].map((its) => layOut(board, bestHost(its)));
+  const seeds = [weights, ...Object.values(strategies)].map((strategy) =>
+    layOut(board, bestHost(strategy)),
+  );
   return planOf(board, bestOfFront(board, { weights, seeds, seed, evaluationsMax }), weights);
 }
 

@@ -20,8 +20,8 @@ const dissentMax = 2;
 
 /** The digest that has to agree: of the files, or without files of the output. */
 export function digestOf({ result, exitCode, output = "" }: Submission): string {
-  const its = { result, exitCode, ...(result.length === 0 && { output }) };
-  return Hash.keccak256(Hex.fromString(sortedJson(its)));
+  const answer = { result, exitCode, ...(result.length === 0 && { output }) };
+  return Hash.keccak256(Hex.fromString(sortedJson(answer)));
 }
 
 type JobAnswers = Pick<Job, "answers" | "replication">;

@@ -56,7 +56,7 @@ type Checked = Pick<Description, "kind" | "image" | "module" | "provider" | "rep
 export function complete<Body extends z.ZodType<Checked>>(body: Body): Body {
   return body
     .refine(
-      (its) => its[its.kind === "docker" ? "image" : "module"],
+      (given) => given[given.kind === "docker" ? "image" : "module"],
       "expected an image for docker, and a module for wasm",
     )
     .refine(

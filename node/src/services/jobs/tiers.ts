@@ -11,6 +11,6 @@ export const tier = z.enum(["fast", "standard", "batch"]);
 export type Tier = z.output<typeof tier>;
 
 /** Among jobs of one priority, the plan starts with the one that is due first. */
-export function startByMs(its: Tier, nowMs: number): number {
-  return nowMs + beginsWithinMs[its];
+export function startByMs(tier: Tier, nowMs: number): number {
+  return nowMs + beginsWithinMs[tier];
 }

@@ -51,18 +51,18 @@ export function counted(before: Totals, row: Happening, job: Job): Totals {
   };
 }
 
-function promisesAfter({ promises }: Totals, row: Happening, { tier: its, startByMs }: Job) {
+function promisesAfter({ promises }: Totals, row: Happening, { tier: promised, startByMs }: Job) {
   const isBegun = row.event === "claimed" && row.attempt === 1;
   const isGivenUp = isFinal({ status: row.to }) && row.attempt === 0;
-  if (its === null || startByMs === null || !(isBegun || isGivenUp)) return promises;
+  if (promised === null || startByMs === null || !(isBegun || isGivenUp)) return promises;
   const isLate = row.atMs > startByMs;
   // It was cancelled before anybody had to begin.
   if (isGivenUp && !isLate && row.event !== "ended") return promises;
-  const { kept, broken } = promises[its] ?? { kept: 0, broken: 0 };
+  const { kept, broken } = promises[promised] ?? { kept: 0, broken: 0 };
   const isKept = isBegun && !isLate;
   return {
     ...promises,
-    [its]: { kept: kept + Number(isKept), broken: broken + Number(!isKept) },
+    [promised]: { kept: kept + Number(isKept), broken: broken + Number(!isKept) },
   };
 }
 
@@ -114,14 +114,14 @@ export const overview = z.object({
 
 /** The totals in the form for clients. */
 export function overviewOf({ byStatus, confirmedAfterMs, promises, ...sums }: Totals) {
-  const count = (its: keyof typeof byStatus) => byStatus[its] ?? 0;
+  const count = (name: keyof typeof byStatus) => byStatus[name] ?? 0;
   const confirmed = count("confirmed");
   const ended = confirmed + count("cancelled") + count("failed") + count("expired");
   return {
     ...sums,
-    byStatus: Object.fromEntries(status.options.map((its) => [its, count(its)])),
+    byStatus: Object.fromEntries(status.options.map((name) => [name, count(name)])),
     promises: Object.fromEntries(
-      tier.options.map((its) => [its, promises[its] ?? { kept: 0, broken: 0 }]),
+      tier.options.map((name) => [name, promises[name] ?? { kept: 0, broken: 0 }]),
     ),
     /** The share of jobs that ended; null if none has. */
     confirmedShare: ended === 0 ? null : confirmed / ended,

@@ -12,13 +12,14 @@ type Described = PlanTables & { readonly descriptions: Rows<Description> };
 
 /** Leaves out submitted results until enough workers agree. */
 export function viewOf({ descriptions }: Pick<Described, "descriptions">, job: Job) {
-  const its = descriptions.get(job.id) ?? { inputs: [] as string[] };
+  const description = descriptions.get(job.id) ?? { inputs: [] as string[] };
   const { inputCid } = job.chain ?? {};
-  const isMissing = inputCid !== undefined && inputCid !== "" && !its.inputs.includes(inputCid);
-  const inputs = isMissing ? [inputCid, ...its.inputs] : its.inputs;
+  const isMissing =
+    inputCid !== undefined && inputCid !== "" && !description.inputs.includes(inputCid);
+  const inputs = isMissing ? [inputCid, ...description.inputs] : description.inputs;
   const { answers, ...shown } = job;
   const submittedBy = answers.map(({ worker }) => worker);
-  return { ...its, ...shown, inputs, submittedBy, status: shownStatus(job) };
+  return { ...description, ...shown, inputs, submittedBy, status: shownStatus(job) };
 }
 
 export const page = {
@@ -61,14 +62,14 @@ const jobsAtOnce = 50;
 /** Jobs in the order in which they came. It runs in steps, because thousands may not match. */
 export function* listed(
   c: Described,
-  { skip, limit, ...asked }: z.output<typeof wanted>,
+  { skip, limit, ...filter }: z.output<typeof wanted>,
 ): Steps<ReturnType<typeof viewOf>[]> {
-  const { status: its, creator, worker, unsettled, minReward } = asked;
+  const { status: wantedStatus, creator, worker, unsettled, minReward } = filter;
   const places = [
     ...(unsettled === true ? ["unsettled/"] : []),
     ...(worker === undefined ? [] : [`worker/${worker}/`]),
     ...(creator === undefined ? [] : [`creator/${creator}/`]),
-    ...(its === undefined ? [] : [`status/${its}/`]),
+    ...(wantedStatus === undefined ? [] : [`status/${wantedStatus}/`]),
     "all/",
   ];
   const found = [];

@@ -80,11 +80,11 @@ async function beginAnew(client: Client, at: MemberContext): Promise<Changed["re
 
 async function write(client: Client, { changes, reached }: Changed): Promise<Changed["reached"]> {
   for (const name of names) {
-    const its = changes.filter(({ table }) => table === name);
-    if (its.length === 0) continue;
-    const ids = its.map(({ id }) => id);
+    const ofTable = changes.filter(({ table }) => table === name);
+    if (ofTable.length === 0) continue;
+    const ids = ofTable.map(({ id }) => id);
     await client.query(`DELETE FROM ${schema}.${name} WHERE id = ANY ($1)`, [ids]);
-    const rows = its.map(recordOf).filter((row) => row !== null);
+    const rows = ofTable.map(recordOf).filter((row) => row !== null);
     await client.query(
       `INSERT INTO ${schema}.${name} SELECT * FROM jsonb_populate_recordset(NULL::${schema}.${name}, $1)`,
       [jsonFor(rows)],

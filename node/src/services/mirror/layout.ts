@@ -51,17 +51,17 @@ export function recordOf(change: Change<typeof fields>): object | null {
 }
 
 function shown(change: Change<typeof fields>): object {
-  const [of, nth] = change.id.split("/");
+  const [revision, nth] = change.id.split("/");
   if (change.row === null || change.table === "events" || change.table === "workers") {
     return change.row ?? {};
   }
   if (change.table === "job_events") {
     const { from, to, ...row } = change.row;
-    return { ...row, job: of, nth, fromStatus: from, toStatus: to };
+    return { ...row, job: revision, nth, fromStatus: from, toStatus: to };
   }
   if (change.table === "reputation") {
     const { reputation: score, ...row } = change.row;
-    return { ...row, worker: of, nth, score };
+    return { ...row, worker: revision, nth, score };
   }
   const { deadline, endsAt, ...row } = change.row;
   const times = { deadlineMs: deadline * 1_000, endsMs: endsAt * 1_000 };

@@ -76,19 +76,19 @@ function requestIn(bytes: Uint8Array, endpoint: string): Request | BinaryRespons
       const detail = `the request's first line and headers: expected at most ${headBytesMax} bytes`;
       return problem(431, "request.headersTooLarge", detail);
     }
-    const asked = readRequest(bytes);
+    const request = readRequest(bytes);
     const own = new URL(endpoint);
-    const host = hostIn(asked);
+    const host = hostIn(request);
     if (host !== "" && URL.parse(`${own.protocol}//${host}`)?.host !== own.host) {
       return problem(421, "privacy.elsewhere", `this member answers for ${own.host} alone`);
     }
-    if (!asked.path.startsWith("/")) throw new Error(`expected a path, got "${asked.path}"`);
-    const { method, body } = asked;
-    const headers = new Headers(asked.fields.map(([name, value]) => [name, value]));
+    if (!request.path.startsWith("/")) throw new Error(`expected a path, got "${request.path}"`);
+    const { method, body } = request;
+    const headers = new Headers(request.fields.map(([name, value]) => [name, value]));
     // Routes rely on this header, and no HTTP parser has checked the client's own.
     headers.set("content-length", String(body.length));
     const content = body.length === 0 ? {} : { body };
-    return new Request(`${own.origin}${asked.path}`, { method, headers, ...content });
+    return new Request(`${own.origin}${request.path}`, { method, headers, ...content });
   } catch (error) {
     return problem(400, "privacy.malformed", error instanceof Error ? error.message : "");
   }

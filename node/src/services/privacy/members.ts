@@ -35,17 +35,17 @@ type Own = {
 };
 
 export async function answerMember(
-  asked: Uint8Array,
+  request: Uint8Array,
   at: MemberContext,
   own: Own,
 ): Promise<Uint8Array> {
-  switch (asked[0]) {
+  switch (request[0]) {
     case question.key:
       return Buffer.from(JSON.stringify(await own.ring.statement(at)));
     case question.traffic:
       return Buffer.from(JSON.stringify({ endpoint: at.endpoint, ...own.traffic(at) }));
     case question.request: {
-      const answered = await own.gateway.answer(asked.subarray(1), at);
+      const answered = await own.gateway.answer(request.subarray(1), at);
       if (typeof answered === "string") return Uint8Array.of(1 + reasons.indexOf(answered));
       return Buffer.concat([Uint8Array.of(0), answered]);
     }
@@ -78,9 +78,9 @@ export function createTraffic(): (at: MemberContext) => Promise<readonly MemberT
   let known: readonly MemberTraffic[] | null = null;
   let asking: Promise<readonly MemberTraffic[]> | null = null;
   return (at) => {
-    asking ??= trafficOfAll(at).then((told) => {
-      [known, asking] = [told, null];
-      return told;
+    asking ??= trafficOfAll(at).then((reports) => {
+      [known, asking] = [reports, null];
+      return reports;
     });
     const last = known;
     return last === null ? asking : Promise.race([asking, pause(knownAfterMs, last)]);
@@ -92,7 +92,7 @@ const trafficOfAll = (at: MemberContext): Promise<readonly MemberTraffic[]> =>
   Promise.all(
     at.members().map((member) =>
       ask<Traffic & { readonly endpoint: string }>(member, question.traffic, at).then(
-        (said): MemberTraffic => ({ member, isHealthy: true, ...said }),
+        (counts): MemberTraffic => ({ member, isHealthy: true, ...counts }),
         (error: unknown): MemberTraffic => ({ member, isHealthy: false, reason: reasonOf(error) }),
       ),
     ),
@@ -101,12 +101,12 @@ const trafficOfAll = (at: MemberContext): Promise<readonly MemberTraffic[]> =>
 export const doesRelay = (at: MemberContext): boolean =>
   !at.read(({ resting }) => resting.has(at.member));
 
-export function summed(told: readonly MemberTraffic[]) {
-  const healthy = told.flatMap((each) => (each.isHealthy ? each : []));
-  const sum = (of: "relayed" | "failed" | "answered") =>
-    healthy.reduce((total, each) => total + each[of], 0);
+export function summed(reports: readonly MemberTraffic[]) {
+  const healthy = reports.flatMap((each) => (each.isHealthy ? each : []));
+  const sum = (counter: "relayed" | "failed" | "answered") =>
+    healthy.reduce((total, each) => total + each[counter], 0);
   return {
-    members: told.length,
+    members: reports.length,
     healthy: healthy.length,
     relays: healthy.filter(({ relays }) => relays).length,
     relayed: sum("relayed"),
@@ -116,8 +116,8 @@ export function summed(told: readonly MemberTraffic[]) {
 }
 
 /** Each relay, paired with each member that can answer what it relays. */
-export function circuitsIn(told: readonly MemberTraffic[]) {
-  const healthy = told.flatMap((each) => (each.isHealthy ? each : []));
+export function circuitsIn(reports: readonly MemberTraffic[]) {
+  const healthy = reports.flatMap((each) => (each.isHealthy ? each : []));
   return healthy
     .filter(({ relays }) => relays)
     .flatMap((relay) =>
@@ -139,8 +139,8 @@ async function ask<Said>(member: string, what: number, at: MemberContext): Promi
   const late = Promise.withResolvers<never>();
   const timer = setTimeout(() => late.reject(new Error(`no answer in ${tellMs} ms`)), tellMs);
   try {
-    const said = await Promise.race([at.ask(member, Uint8Array.of(what)), late.promise]);
-    return JSON.parse(Buffer.from(said).toString("utf8")) as Said;
+    const answer = await Promise.race([at.ask(member, Uint8Array.of(what)), late.promise]);
+    return JSON.parse(Buffer.from(answer).toString("utf8")) as Said;
   } finally {
     clearTimeout(timer);
   }

@@ -9,7 +9,7 @@ import { doesRelay, handOver, type MemberContext, type Traffic } from "./members
 type RelayCall = Served<{ readonly member: string }>;
 
 export type Relay = {
-  take(asked: RelayCall, at: MemberContext): Promise<Response>;
+  take(call: RelayCall, at: MemberContext): Promise<Response>;
   traffic(): Pick<Traffic, "relayed" | "failed">;
 };
 
@@ -53,22 +53,22 @@ export function createRelay({ isSealed }: Pick<Gateway, "isSealed">): Relay {
 
   return {
     traffic: () => ({ relayed, failed }),
-    async take(asked, at) {
+    async take(call, at) {
       if (!doesRelay(at)) {
-        asked.unavailable("privacy.resting", { detail: "this member relays nothing: ask another" });
+        call.unavailable("privacy.resting", { detail: "this member relays nothing: ask another" });
       }
-      refuseOthers(asked, at);
+      refuseOthers(call, at);
       // Otherwise a single request, encrypted several times, could go round many times.
-      if (isSealed(asked.request)) {
-        asked.refuse(400, "privacy.nested", { detail: "a sealed request: expected none in it" });
+      if (isSealed(call.request)) {
+        call.refuse(400, "privacy.nested", { detail: "a sealed request: expected none in it" });
       }
-      const sealed = await asked.read(sealedBytesMax);
+      const sealed = await call.read(sealedBytesMax);
       // All other members relay to that member too, and it has no more places than one of them.
       const leave =
-        shares.take(asked.address, at.members().length - 1) ??
-        asked.unavailable("privacy.busy", { detail: "too many are under way here" });
+        shares.take(call.address, at.members().length - 1) ??
+        call.unavailable("privacy.busy", { detail: "too many are under way here" });
       try {
-        return await pass(asked, sealed, at);
+        return await pass(call, sealed, at);
       } finally {
         leave();
       }

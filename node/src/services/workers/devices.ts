@@ -21,7 +21,7 @@ export type Beat = (
 
 export const beatBody = z.strictObject({ ...spoken, free: z.boolean().default(true) });
 
-export function withDevices<Asked>(base: Service<typeof books, Asked>, beat: Beat) {
+export function withDevices<Calls>(base: Service<typeof books, Calls>, beat: Beat) {
   return base
     .query(
       "GET /api/v1/devices",
@@ -40,13 +40,15 @@ export function withDevices<Asked>(base: Service<typeof books, Asked>, beat: Bea
       "GET /api/v1/devices/stats/overview",
       { open, about: "how many there are, and the hours that all of them gave" },
       ({ workers, given }) => {
-        const devices = [...workers.entries()].flatMap(([, its]) => (its.whenIdle ? its : []));
+        const devices = [...workers.entries()].flatMap(([, device]) =>
+          device.whenIdle ? device : [],
+        );
         const hours = devices.flatMap(({ address }) => hoursOf(given, address));
         return {
           devices: devices.length,
           free: devices.filter(({ active, free }) => active && free).length,
-          jobsCompleted: devices.reduce((sum, its) => sum + its.jobsCompleted, 0),
-          hoursGiven: hours.reduce((sum, [, its]) => sum + its, 0),
+          jobsCompleted: devices.reduce((sum, device) => sum + device.jobsCompleted, 0),
+          hoursGiven: hours.reduce((sum, [, given]) => sum + given, 0),
         };
       },
     )

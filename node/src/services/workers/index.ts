@@ -93,21 +93,25 @@ function onJobBook(c: Books, { name, state, args, nth }: ChainEvent): void {
     console.warn(`workers: passed over event ${nth}, ${name}: ${z.prettifyError(read.error)}`);
     return;
   }
-  const { worker, ...its } = read.data;
+  const { worker, ...fields } = read.data;
   if (!c.workers.has(worker)) c.at(c.now + awaitedMs, forget, { address: worker });
-  c.workers.set(worker, registered(c, worker, its));
+  c.workers.set(worker, registered(c, worker, fields));
 }
 
 onEvents(base, "jobbook", (event, c) => onJobBook(c, event), { forgets: true });
 
-/** @param its the worker's own description @returns the worker, which the caller has to write */
-function registered(c: Books, by: string, its: Pick<Worker, "capabilities" | "contact">): Worker {
+/** @param fields the worker's own description @returns the worker, which the caller has to write */
+function registered(
+  c: Books,
+  by: string,
+  fields: Pick<Worker, "capabilities" | "contact">,
+): Worker {
   // Jobs use the chain's time, and from now on somebody may do some.
   if (c.chainWanted.get() !== true) c.chainWanted.set(true);
   planSoon(c);
   const known =
-    c.workers.get(by) ?? judge(c, newcomer(c, by, its.capabilities), { reason: "registered" });
-  return { ...known, ...its, kind: c.cluster.members.includes(by) ? "member" : "external" };
+    c.workers.get(by) ?? judge(c, newcomer(c, by, fields.capabilities), { reason: "registered" });
+  return { ...known, ...fields, kind: c.cluster.members.includes(by) ? "member" : "external" };
 }
 
 const beat: Beat = (c, by, free) => {
@@ -168,8 +172,10 @@ export const workers = withDevices(base, beat)
         .filter(({ verified }) => verified || verifiedOnly !== true)
         .filter(({ active }) => active || activeOnly !== true)
         .filter(({ reputation }) => reputation >= minReputation)
-        .filter(({ capabilities: its }) => its.vramMb >= minVramMb)
-        .filter(({ capabilities: its }) => gpuModel === undefined || its.gpuModel === gpuModel)
+        .filter(({ capabilities: offered }) => offered.vramMb >= minVramMb)
+        .filter(
+          ({ capabilities: offered }) => gpuModel === undefined || offered.gpuModel === gpuModel,
+        )
         .slice(skip, skip + limit);
     },
   )
@@ -178,8 +184,8 @@ export const workers = withDevices(base, beat)
     { open, about: "how many there are, and what they are known for" },
     ({ workers }) => {
       const all = [...workers.entries()].map(([, worker]) => worker);
-      const sum = (of: (worker: Worker) => number) =>
-        all.reduce((total, worker) => total + of(worker), 0);
+      const sum = (amountOf: (worker: Worker) => number) =>
+        all.reduce((total, worker) => total + amountOf(worker), 0);
       return {
         workers: all.length,
         active: sum(({ active }) => Number(active)),
@@ -202,28 +208,28 @@ export const workers = withDevices(base, beat)
       [...reputation.entries(`${params.address.toLowerCase()}/`)].map(([, row]) => row),
   )
   .command("POST /api/v1/workers/:address/verify", { about: "an operator vouches for it" }, (c) => {
-    const its = c.workers.get(c.params.address.toLowerCase());
+    const known = c.workers.get(c.params.address.toLowerCase());
     planSoon(c);
-    const worker = verified(c, its ?? c.refuse(404, "worker.unknown"), operator);
+    const worker = verified(c, known ?? c.refuse(404, "worker.unknown"), operator);
     c.workers.set(worker.address, worker);
     return worker;
   });
 
 /** This raises its reputation only once. Otherwise a worker could improve it by falling silent and coming back. */
 function verified(c: Books, worker: Worker, verifiedBy: string): Worker {
-  const its = { ...worker, verified: true, verifiedBy };
-  return worker.verifiedBy === null ? judge(c, its, { reason: "verified" }) : its;
+  const verified = { ...worker, verified: true, verifiedBy };
+  return worker.verifiedBy === null ? judge(c, verified, { reason: "verified" }) : verified;
 }
 
 /** A new worker without any history. All of its score comes from its history. */
-function newcomer({ now }: Books, by: string, its: Worker["capabilities"]): Worker {
+function newcomer({ now }: Books, by: string, capabilities: Worker["capabilities"]): Worker {
   return {
     address: by,
     kind: "external",
     verified: false,
     verifiedBy: null,
     active: false,
-    capabilities: its,
+    capabilities: capabilities,
     reputation: 0,
     changes: 0,
     jobsCompleted: 0,

@@ -30,21 +30,23 @@ export type Judgement = {
 
 /** How each event changes a score, before it is clamped to 0 to 1000. */
 const deltas = {
-  registered: (its: Followed) => its.REPUTATION_FIRST,
-  verified: (its: Followed, score: number) => Math.max(0, its.REPUTATION_VERIFIED_LEAST - score),
+  registered: (rules: Followed) => rules.REPUTATION_FIRST,
+  verified: (rules: Followed, score: number) =>
+    Math.max(0, rules.REPUTATION_VERIFIED_LEAST - score),
   // Anyone can be a creator, and name a victim as provider. So a creator's word alone never lowers a score.
-  confirmed: (its: Followed, _score: number, quality: number | null) => gainedBy(its, quality ?? 0),
-  rejected: (its: Followed) => -its.REPUTATION_LOST_REJECTED,
+  confirmed: (rules: Followed, _score: number, quality: number | null) =>
+    gainedBy(rules, quality ?? 0),
+  rejected: (rules: Followed) => -rules.REPUTATION_LOST_REJECTED,
   // A reported failure costs nothing: the job is retried at once, and may itself be at fault. Silence costs time.
   failed: () => 0,
-  abandoned: (its: Followed) => -its.REPUTATION_LOST_ABANDONED,
-  timedOut: (its: Followed) => -its.REPUTATION_LOST_TIMED_OUT,
+  abandoned: (rules: Followed) => -rules.REPUTATION_LOST_ABANDONED,
+  timedOut: (rules: Followed) => -rules.REPUTATION_LOST_TIMED_OUT,
 } as const;
 
-function gainedBy(its: Followed, quality: number): number {
-  if (quality >= 90) return its.REPUTATION_GAINED_QUALITY_90;
-  if (quality >= 75) return its.REPUTATION_GAINED_QUALITY_75;
-  return quality >= 60 ? its.REPUTATION_GAINED_QUALITY_60 : 0;
+function gainedBy(rules: Followed, quality: number): number {
+  if (quality >= 90) return rules.REPUTATION_GAINED_QUALITY_90;
+  if (quality >= 75) return rules.REPUTATION_GAINED_QUALITY_75;
+  return quality >= 60 ? rules.REPUTATION_GAINED_QUALITY_60 : 0;
 }
 
 const failures: ReadonlySet<string> = new Set(["rejected", "failed", "abandoned", "timedOut"]);

@@ -66,9 +66,9 @@ export function createCollateralStore(options: CollateralStoreOptions): Collater
   const disk = createDisk(options);
   const shelfOf = createShelves();
 
-  async function usable(asked: Model, nowMs: number): Promise<UsableCollateral> {
+  async function usable(wanted: Model, nowMs: number): Promise<UsableCollateral> {
     // The caller may pass everything known about a platform, but only its model must appear in the log.
-    const model: Model = { fmspc: asked.fmspc, authority: asked.authority };
+    const model: Model = { fmspc: wanted.fmspc, authority: wanted.authority };
     const shelf = shelfOf(model);
     const isNew = shelf.triedMs === Number.NEGATIVE_INFINITY;
     const isOver = shelf.kept === null || nowMs > shelf.kept.checked.validToMs;

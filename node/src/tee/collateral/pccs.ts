@@ -108,8 +108,8 @@ function leavesOf(element: Der): readonly Der[] {
   return (element.tag & 0x20) === 0 ? [element] : childrenOf(element).flatMap(leavesOf);
 }
 
-async function expectFound(what: string, asked: Promise<Answer>): Promise<Answer> {
-  const answer = await asked;
+async function expectFound(what: string, pending: Promise<Answer>): Promise<Answer> {
+  const answer = await pending;
   if (answer.status !== 200) throw new Error(`${what}: status ${answer.status}, expected 200`);
   return answer;
 }
@@ -132,10 +132,10 @@ async function request(
   certificate: string | null = null,
 ): Promise<Answer> {
   const trust = certificate === null ? {} : trustIn(certificate);
-  const asked = () =>
+  const request = () =>
     url.startsWith("https:") ? https.get(url, { signal, ...trust }) : http.get(url, { signal });
   try {
-    const incoming = await answerTo(asked());
+    const incoming = await answerTo(request());
     const { statusCode: status = 0, headers } = incoming;
     return { status, headers, body: await bodyOf(incoming, answerBytesMax) };
   } catch (error) {

@@ -56,14 +56,15 @@ export async function openEnclave(options: {
 }): Promise<Enclave> {
   const { endpoint, walletSecret = null, log, onWaiting, signal } = options;
   const agent = guestAgent(endpoint);
-  let said = "";
+  let lastReason = "";
   const enclave = await retry(() => readEnclave(agent, walletSecret), {
     signal,
     onFailure(error) {
       if (!(error instanceof EnclaveError)) throw error;
       onWaiting?.(error.message);
-      if (error.message !== said) log.warn({ fault: error.fault }, "waiting for the guest agent");
-      said = error.message;
+      if (error.message !== lastReason)
+        log.warn({ fault: error.fault }, "waiting for the guest agent");
+      lastReason = error.message;
     },
   });
   const { instanceId, appId, composeHash, wallet, kmsRoot } = enclave;

@@ -22,13 +22,13 @@ export type OwnProof = {
  */
 export async function watchOwnProof(own: OwnProof): Promise<void> {
   const { log, everyMs, signal } = own;
-  let said: string | null = "";
+  let lastReason: string | null = "";
   while (!signal.aborted) {
     const { problem, fault } = await judge(own);
     own.tell(problem);
-    if (problem === null && said !== null) log.info({}, "this boot's own proof is accepted");
-    if (problem !== null && problem !== said) log.error({ fault }, `own proof ${problem}`);
-    said = problem;
+    if (problem === null && lastReason !== null) log.info({}, "this boot's own proof is accepted");
+    if (problem !== null && problem !== lastReason) log.error({ fault }, `own proof ${problem}`);
+    lastReason = problem;
     await pause(everyMs, undefined, { signal }).catch(() => undefined);
   }
 }

@@ -37,7 +37,7 @@ export function createVerifierProcess(
   const { silenceMsMax = 30_000, idleMs = 5_000 } = options;
   const waiting = new Map<number, Waiting>();
   let current: Forked | null = null;
-  let asked = 0;
+  let lastId = 0;
   let idle: NodeJS.Timeout | undefined;
   let silence: NodeJS.Timeout | undefined;
 
@@ -100,8 +100,8 @@ export function createVerifierProcess(
     clearTimeout(idle);
     current ??= start();
     const child = current;
-    const id = asked;
-    asked += 1;
+    const id = lastId;
+    lastId += 1;
     const { promise, resolve, reject } = Promise.withResolvers<SignatureAnswer>();
     if (waiting.size === 0) expectWord(child);
     waiting.set(id, { settle: resolve, fail: reject });

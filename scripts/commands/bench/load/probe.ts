@@ -45,7 +45,7 @@ function probeOne(url: URL, order: Omit<ProbeOrder, "urls">): Promise<Probe> {
   const latenciesMs: number[] = [];
   const terms = new Set<number>();
   const total = Math.round(order.perSecond * order.seconds);
-  let asked = 0;
+  let sent = 0;
   const connect = () =>
     openConnection(url, {
       onAnswer({ status, body }, latencyMs) {
@@ -60,15 +60,15 @@ function probeOne(url: URL, order: Omit<ProbeOrder, "urls">): Promise<Probe> {
   return new Promise<Probe>((resolve) => {
     const asking = setInterval(() => {
       if (!connection.isOpen()) connection = connect();
-      if (asked < total) {
+      if (sent < total) {
         connection.send(request, performance.now());
-        asked += 1;
+        sent += 1;
         return;
       }
       clearInterval(asking);
       setTimeout(() => {
         connection.close();
-        resolve({ asked, latenciesMs, terms });
+        resolve({ asked: sent, latenciesMs, terms });
       }, order.timeoutMs);
     }, 1_000 / order.perSecond);
   });

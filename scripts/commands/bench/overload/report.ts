@@ -8,7 +8,7 @@ export function reportOverload(figures: OverloadFigures): string {
   const acknowledged = load.byStatus["200"] ?? 0;
   const answered = Object.values(load.byStatus).reduce((sum, each) => sum + each, 0);
   const rate = (count: number) => `${(count / load.elapsedSeconds).toFixed(0)}/s`;
-  const share = (count: number, of: number) => (of === 0 ? "" : percent(count / of));
+  const share = (count: number, total: number) => (total === 0 ? "" : percent(count / total));
   return [
     `overload: ${times} times the capacity for ${load.elapsedSeconds} s, over all members`,
     ...columns([

@@ -36,7 +36,7 @@ type Progress = {
 const attemptTimeoutMs = 3_000;
 const retryPauseMs = 30;
 /** An increment without an acknowledgement by then is given up, its fate unknown. */
-const patienceMs = 20_000;
+const callTimeoutMs = 20_000;
 /** The share of each kind of operation. */
 const mix: readonly (readonly [OperationKind | "keyless", number])[] = [
   ["increment", 0.55],
@@ -115,7 +115,7 @@ async function carryOut(options: Caller, wanted: Wanted, at: number): Promise<Op
 
 async function persist(options: Caller, wanted: Wanted, at: number): Promise<Progress> {
   const { nodes, recorder } = options;
-  const until = performance.now() + patienceMs;
+  const until = performance.now() + callTimeoutMs;
   let node = at;
   let doubtful = false;
   for (let attempts = 1; ; attempts += 1) {

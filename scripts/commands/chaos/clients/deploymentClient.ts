@@ -39,18 +39,18 @@ export function startDeploymentClient(options: Options): DeploymentClient {
     return reply?.outcome === "ok" ? (seen.safeParse(reply.body).data ?? null) : null;
   };
   const isWhole = async () => {
-    const its = await look();
-    return its?.healthy === wanted && its.replicas.length === wanted;
+    const deployment = await look();
+    return deployment?.healthy === wanted && deployment.replicas.length === wanted;
   };
   const requests = askOn(options, look);
   const deployed = deploy(options);
   return {
     becomesWell: (withinMs) => becomes(isWhole, withinMs),
     async why() {
-      const its = await look();
-      return its === null
+      const deployment = await look();
+      return deployment === null
         ? "nobody tells of its deployment"
-        : `${its.healthy} of ${wanted} replicas are healthy, ${its.replicas.length} are known`;
+        : `${deployment.healthy} of ${wanted} replicas are healthy, ${deployment.replicas.length} are known`;
     },
     async settled() {
       const unasked = new Set<DeploymentHistory["unasked"][number]>(["removal"]);
@@ -82,9 +82,9 @@ async function deploy({ nodes, workloads, signal }: Options): Promise<boolean> {
     resources: { cpu: 0.1, memoryMb: 128 },
     health: { kind: "http", port, everyMs: 500 },
   };
-  const asked = { method: "POST", path: "/deploy", body: JSON.stringify(spec) } as const;
+  const request = { method: "POST", path: "/deploy", body: JSON.stringify(spec) } as const;
   while (!signal.aborted) {
-    if ((await askAny(nodes, asked)) !== null) return true;
+    if ((await askAny(nodes, request)) !== null) return true;
     await delay(everyMs);
   }
   return false;
@@ -123,12 +123,12 @@ async function askOne(urls: readonly string[]): Promise<string | null> {
 type FailoverCall = Pick<Call, "method" | "body"> & { readonly path: string };
 
 /** @returns the first answer that is not a failure; null: all nodes failed */
-async function askAny(nodes: readonly SubjectNode[], asked: FailoverCall): Promise<Reply | null> {
+async function askAny(nodes: readonly SubjectNode[], request: FailoverCall): Promise<Reply | null> {
   const headers = { "content-type": "application/json" };
   for (const { url } of nodes) {
     const reply = await call({
-      ...asked,
-      url: url + asked.path,
+      ...request,
+      url: url + request.path,
       headers,
       timeoutMs: 2 * timeoutMs,
     });

@@ -41,8 +41,8 @@ async function readAt(url: string): Promise<JobBooks> {
     const found = new Map<string, Row>();
     const { from, to } = startingWith(bytesOf(`dstack-cluster/${place}`));
     for (let key = from; ; ) {
-      const asked = { key, range_end: to ?? bytesOf("\0"), limit: pageLength, revision };
-      const reply = await ask(url, kv, asked);
+      const request = { key, range_end: to ?? bytesOf("\0"), limit: pageLength, revision };
+      const reply = await ask(url, kv, request);
       if (reply.outcome !== "ok") throw new NoAnswer(reply.error);
       const { kvs, more, header } = reply.answer;
       revision ||= header?.revision ?? 0;

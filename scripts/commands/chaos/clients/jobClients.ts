@@ -37,14 +37,14 @@ const described = {
 
 export function startJobClients(options: StoreClientOptions): JobClients {
   const { nodes, random } = options;
-  const told: Client["told"] = { created: [], claims: [], submissions: [], endings: [] };
+  const reported: Client["told"] = { created: [], claims: [], submissions: [], endings: [] };
   const members = nodes.map(({ url }) => url);
   const roles = [...Array(creatorCount).fill(create), ...Array(workerCount).fill(work)];
   const clients = roles.map(async (role: (client: Client) => Promise<void>, nth) => {
     const privateKey = `0x${createHash("sha256").update(`chaos ${nth}`).digest("hex")}`;
     const market = await openMarket({ members, signer: privateKey, contract: null });
     const { call } = createClient({ members }).service<typeof jobs>();
-    await role({ ...options, random: random.fork(nth), market, call, told });
+    await role({ ...options, random: random.fork(nth), market, call, told: reported });
   });
   return {
     async settled() {
@@ -55,7 +55,7 @@ export function startJobClients(options: StoreClientOptions): JobClients {
         books = await readJobBooks(nodes);
         return false;
       }, settleMs);
-      return { ...told, books };
+      return { ...reported, books };
     },
   };
 }

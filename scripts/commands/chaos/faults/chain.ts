@@ -106,14 +106,14 @@ function rpcFault(
     writesGoOn: lies ? never : always,
     async strike(stage) {
       const { subject, target } = stage;
-      const { chain, letGo } = subject.cluster;
+      const { chain, releaseLevers } = subject.cluster;
       await subject.cluster.pull({ kind: "rpc", numbers: [target], ...toldBy(stage) });
       // A node asks for more than the newest block only when there is a new one.
       await chain.mine(1);
       return {
         affected: lies ? [target] : [],
         async heal() {
-          await letGo();
+          await releaseLevers();
           await chain.mine(1);
         },
       };

@@ -68,5 +68,5 @@ export async function pull(
   affected: readonly number[],
 ): Promise<Struck> {
   await cluster.pull(request);
-  return { affected, heal: cluster.letGo };
+  return { affected, heal: cluster.releaseLevers };
 }

@@ -36,19 +36,19 @@ export type Changes = {
 };
 
 export function createChanges(): Changes {
-  const told = new Map<number, SeenChanges>();
+  const reported = new Map<number, SeenChanges>();
   const wrong: string[] = [];
 
   function note(name: string, revision: number, next: SeenChanges): void {
-    const known = told.get(revision);
-    if (known === undefined) told.set(revision, next);
+    const known = reported.get(revision);
+    if (known === undefined) reported.set(revision, next);
     else if (textOf(known) !== textOf(next)) {
       wrong.push(`${name} was told ${textOf(next)} of ${revision}, another ${textOf(known)}`);
     }
   }
 
   return {
-    told,
+    told: reported,
     wrong,
     follow(name, after) {
       let seen = after;

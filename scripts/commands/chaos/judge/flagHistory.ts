@@ -11,8 +11,8 @@ export type FlagChange = {
 
 /** @returns contradictions to a single history: a version given twice, or one that went back */
 export function flagFaults(changes: readonly FlagChange[]): readonly string[] {
-  return [...Map.groupBy(changes, ({ flag }) => flag)].flatMap(([flag, its]) => {
-    const ordered = its.toSorted((a, b) => a.version - b.version);
+  return [...Map.groupBy(changes, ({ flag }) => flag)].flatMap(([flag, ofFlag]) => {
+    const ordered = ofFlag.toSorted((a, b) => a.version - b.version);
     return ordered.flatMap((change, at) => {
       const before = ordered[at - 1];
       if (before === undefined) return [];

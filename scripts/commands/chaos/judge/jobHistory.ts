@@ -90,9 +90,10 @@ export function fenceFaults({ claims, submissions }: JobHistory): readonly strin
   return [
     ...flagFaults(claims.map(({ job, fence, ...at }) => ({ ...at, flag: job, version: fence }))),
     ...[...taken]
-      .filter(([, its]) => its.length > 1)
+      .filter(([, submissions]) => submissions.length > 1)
       .map(
-        ([job, its]) => `${job} was submitted under ${its.map(({ fence }) => fence).join(" and ")}`,
+        ([job, submissions]) =>
+          `${job} was submitted under ${submissions.map(({ fence }) => fence).join(" and ")}`,
       ),
     ...submissions.flatMap(({ job, fence, invoked }) => {
       const newer = claims.find(
@@ -115,15 +116,18 @@ export function bookFaults({ books }: JobHistory): Findings {
     attempts: rows.filter(({ event }) => event === "claimed").length,
     disputes: rows.filter(({ event }) => event === "disputed").length,
     ...Object.fromEntries(
-      [...Map.groupBy(jobs, ({ status }) => status)].map(([status, its]) => [status, its.length]),
+      [...Map.groupBy(jobs, ({ status }) => status)].map(([status, group]) => [
+        status,
+        group.length,
+      ]),
     ),
   };
   const { byStatus, ...sums } = books.totals ?? { byStatus: {} };
-  const told: Readonly<Record<string, unknown>> = { ...sums, ...byStatus };
+  const reported: Readonly<Record<string, unknown>> = { ...sums, ...byStatus };
   return onlyViolations([
     ...Object.entries(counts)
-      .filter(([name, count]) => (told[name] ?? 0) !== count)
-      .map(([name, count]) => `the totals say ${told[name]} for ${name}, the history ${count}`),
+      .filter(([name, count]) => (reported[name] ?? 0) !== count)
+      .map(([name, count]) => `the totals say ${reported[name]} for ${name}, the history ${count}`),
     ...[...books.workers.values()].flatMap((worker) => {
       const changes = changesOf.get(worker.address) ?? [];
       const score = changes.reduce((sum, { delta }) => sum + delta, 0);
@@ -147,5 +151,5 @@ export function bookFaults({ books }: JobHistory): Findings {
 function grouped<Row>(rows: ReadonlyMap<string, Row>): ReadonlyMap<string, readonly Row[]> {
   const all = [...rows].sort(([a], [b]) => (a < b ? -1 : 1));
   const groups = Map.groupBy(all, ([id]) => id.slice(0, id.lastIndexOf("/")));
-  return new Map([...groups].map(([id, its]) => [id, its.map(([, row]) => row)]));
+  return new Map([...groups].map(([id, group]) => [id, group.map(([, row]) => row)]));
 }

@@ -84,12 +84,12 @@ export function judge(evidence: Evidence): Judgement {
     ],
     ["well again after each fault", `${struck.length} faults`, wellAgain(evidence)],
   ];
-  const told = (of: keyof Findings) =>
-    checks.flatMap(([check, , found]) => summary(found[of]).map((text) => ({ check, text })));
+  const findingsOf = (kind: keyof Findings) =>
+    checks.flatMap(([check, , found]) => summary(found[kind]).map((text) => ({ check, text })));
   return {
     checks: checks.map(([check, on]) => ({ check, on })),
-    findings: told("violations"),
-    unknown: told("unknown"),
+    findings: findingsOf("violations"),
+    unknown: findingsOf("unknown"),
   };
 }
 

@@ -9,7 +9,7 @@ import { perSecond, recoveriesOf, serviceOf } from "./tally.ts";
 /** @returns what `report.json` holds */
 export function writeReport(folder: string, report: Report): object {
   const { evidence, samples, lengthNs, judgement, seed, nodes, notes } = report;
-  const { operations, store, jobs, entries, strikes, deployment, ...said } = evidence;
+  const { operations, store, jobs, entries, strikes, deployment, ...rest } = evidence;
   const books = "unseen" in jobs.books ? null : jobs.books;
   const content = {
     verdict: verdictOf(judgement),
@@ -23,11 +23,11 @@ export function writeReport(folder: string, report: Report): object {
     strikes,
     seconds: perSecond(operations, lengthNs),
     samples,
-    ...said,
+    ...rest,
     notes,
   };
   writeFileSync(join(folder, "report.json"), `${JSON.stringify(content, null, 2)}\n`);
-  const changes = [...store.told].map(([revision, told]) => ({ revision, ...told }));
+  const changes = [...store.told].map(([revision, seen]) => ({ revision, ...seen }));
   const lines = {
     history: operations,
     transactions: store.operations,

@@ -12,7 +12,7 @@ type Output = Pick<NodeJS.WriteStream, "write"> & { readonly isTTY?: boolean };
 /** Without a terminal, prints only one line a fault. */
 export function createProgressLine(output: Output): ProgressLine {
   let [lastWrites, lastMs, perSecond] = [0, 0, 0];
-  let told = 0;
+  let reportedCount = 0;
   return {
     show(progress) {
       const { elapsedMs, counts, fault } = progress;
@@ -21,8 +21,8 @@ export function createProgressLine(output: Output): ProgressLine {
         [lastWrites, lastMs] = [counts.writes, elapsedMs];
       }
       if (output.isTTY === true) output.write(`\r\u001b[K${lineOf(progress, perSecond)}`);
-      else if (fault !== null && fault.number > told) {
-        told = fault.number;
+      else if (fault !== null && fault.number > reportedCount) {
+        reportedCount = fault.number;
         output.write(`${lineOf(progress, perSecond)}\n`);
       }
     },

@@ -21,9 +21,9 @@ export function timelineOf({ seconds, strikes, samples }: Picture, width: number
   const cellOf = (ns: number) => Math.min(cells - 1, Math.floor(ns / 1e9 / perCell));
   const row = (label: string, text: string, note = "") =>
     `${label.padEnd(labelWidth)}${text}${note === "" ? "" : `  ${note}`}`.trimEnd();
-  const level = (of: (second: Second) => number) => {
+  const level = (figureOf: (second: Second) => number) => {
     const values = Array.from({ length: cells }, (_, cell) =>
-      mean(seconds.slice(cell * perCell, (cell + 1) * perCell).map(of)),
+      mean(seconds.slice(cell * perCell, (cell + 1) * perCell).map(figureOf)),
     );
     const top = Math.max(1, ...values);
     return {
@@ -99,14 +99,14 @@ function axis(cells: number, perCell: number): string {
 export function recoveryTable(recoveries: readonly Recovery[]): string {
   const names = [...new Set(recoveries.map(({ name }) => name))].sort();
   const rows = names.map((name) => {
-    const of = recoveries.filter((recovery) => recovery.name === name);
+    const matching = recoveries.filter((recovery) => recovery.name === name);
     return [
       name,
-      String(of.length),
-      show(spreadOf(of.map(({ fromStartMs }) => fromStartMs))),
-      show(spreadOf(of.map(({ fromHealMs }) => fromHealMs))),
-      show(spreadOf(of.map(({ silentMs }) => silentMs))),
-      show(spreadOf(of.map(({ wellMs }) => wellMs))),
+      String(matching.length),
+      show(spreadOf(matching.map(({ fromStartMs }) => fromStartMs))),
+      show(spreadOf(matching.map(({ fromHealMs }) => fromHealMs))),
+      show(spreadOf(matching.map(({ silentMs }) => silentMs))),
+      show(spreadOf(matching.map(({ wellMs }) => wellMs))),
     ];
   });
   const head = [

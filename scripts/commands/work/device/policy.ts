@@ -38,7 +38,7 @@ export type State =
 
 export const calmMs = 60_000;
 /** Jobs stay suspended for this long, and then are given back. The worker keeps its lease meanwhile. */
-export const patienceMs = 300_000;
+export const suspendMsMax = 300_000;
 
 /** The machine is free as soon as one reading gives no objection. */
 export function beginning(nowMs: number): State {
@@ -60,7 +60,7 @@ export function after(state: State, readings: Readings, policy: Policy, moment: 
 /** What happens to the present jobs. */
 export function fateOfJobs(state: State, nowMs: number): "run" | "suspend" | "giveBack" {
   if (state.isFree) return "run";
-  return nowMs - state.sinceMs < patienceMs ? "suspend" : "giveBack";
+  return nowMs - state.sinceMs < suspendMsMax ? "suspend" : "giveBack";
 }
 
 function narrower({ busyMax, batteryMin, celsiusMax, hours }: Policy): Policy {

@@ -40,9 +40,9 @@ export function busyBetween(
 
 function sumOf(each: readonly Times[]): { readonly all: number; readonly idle: number } {
   const times = each.map((cpu) => cpu.times);
-  const sum = (numbers: readonly number[]) => numbers.reduce((total, its) => total + its, 0);
+  const sum = (numbers: readonly number[]) => numbers.reduce((total, number) => total + number, 0);
   return {
-    all: sum(times.flatMap((its) => Object.values(its))),
+    all: sum(times.flatMap((core) => Object.values(core))),
     idle: sum(times.map(({ idle }) => idle)),
   };
 }
@@ -77,8 +77,8 @@ export async function celsiusIn(folder: string): Promise<number | null> {
 }
 
 async function powerByPmset(): Promise<Power> {
-  const asked = promisify(execFile)("pmset", ["-g", "batt"]);
-  return powerSaid(await asked.then(({ stdout }) => stdout).catch(() => ""));
+  const pending = promisify(execFile)("pmset", ["-g", "batt"]);
+  return powerSaid(await pending.then(({ stdout }) => stdout).catch(() => ""));
 }
 
 /** Reads macOS's text: "Now drawing from 'AC Power'", and a line for each battery. */

@@ -45,6 +45,8 @@ export function watchDevice({ policy, say, attempts, onChange }: Watching): Devi
 
 function tellMissing({ busy, isOnMains, celsius }: Readings, say: Watching["say"]): void {
   const all = { "the processors' load": busy, power: isOnMains, temperature: celsius };
-  const missing = Object.entries(all).flatMap(([name, its]) => (its === null ? [name] : []));
+  const missing = Object.entries(all).flatMap(([name, reading]) =>
+    reading === null ? [name] : [],
+  );
   if (missing.length > 0) say(`taken as fine, for it can't be read here: ${missing.join(", ")}`);
 }

@@ -12,7 +12,7 @@ export type Levers = {
   /** @returns what was done, for people */
   pull(request: LeverRequest): Promise<string>;
   /** Undoes all of these faults. */
-  letGo(): Promise<void>;
+  releaseLevers(): Promise<void>;
   marksOn(number: number): readonly Mark[];
   /**
    * Starts a second process of a node, from a copy of its disk that was made before.
@@ -109,7 +109,7 @@ export function createFaults(cluster: Struck, { levers, supervisor, report }: Me
         return "guest agents started";
       case "let-go":
         // Without levers, there is nothing to undo.
-        await levers?.letGo();
+        await levers?.releaseLevers();
         return "links, RPC endpoints and clocks are as they should be";
     }
   }

@@ -13,7 +13,7 @@ export type Change = {
 };
 
 /** How long the client that asked for a change waits for it. */
-export type Patience = {
+export type WaitLimits = {
   readonly timeoutMs: number;
   /** Aborted when the client no longer waits. */
   readonly abandoned: AbortSignal;

@@ -4,7 +4,7 @@ import { ChangeError, reasonOf } from "../../../lib/failure.ts";
 import type { Context } from "../context.ts";
 import { nodeName } from "../node.ts";
 import { blocksMs } from "../nodes.ts";
-import { linesAbout, type Patience } from "./change.ts";
+import { linesAbout, type WaitLimits } from "./change.ts";
 import { createDepartures, type Departure, type Departures } from "./departures.ts";
 import { join } from "./join.ts";
 import { operatorOf } from "./operator.ts";
@@ -104,7 +104,7 @@ async function joinNode(
     context.report(line);
     options.tell?.(line);
   });
-  await join({ context, number, say, signal }, patienceOf(context, options));
+  await join({ context, number, say, signal }, waitLimitsOf(context, options));
   return number;
 }
 
@@ -124,14 +124,14 @@ async function leaveNode(
   if (departure.lastText() !== "") linesAbout(number, tell)(departure.lastText());
   const unfollow = departure.follow(tell);
   try {
-    await waitFor(departure, patienceOf(context, options), nodeName(number));
+    await waitFor(departure, waitLimitsOf(context, options), nodeName(number));
   } finally {
     unfollow();
   }
 }
 
-async function waitFor(departure: Departure, patience: Patience, name: string): Promise<void> {
-  const { timeoutMs, abandoned } = patience;
+async function waitFor(departure: Departure, limits: WaitLimits, name: string): Promise<void> {
+  const { timeoutMs, abandoned } = limits;
   const over = new AbortController();
   const signal = AbortSignal.any([over.signal, abandoned]);
   const late = delay(timeoutMs, "late", { signal }).catch(() => "late");
@@ -172,7 +172,7 @@ async function requireLeavable(
   );
 }
 
-function patienceOf(context: Context, options: ChangeOptions): Patience {
+function waitLimitsOf(context: Context, options: ChangeOptions): WaitLimits {
   const { timeoutMs, abandoned = new AbortController().signal } = options;
   return { timeoutMs: timeoutMs ?? defaultTimeoutMs + blocksMs(context), abandoned };
 }

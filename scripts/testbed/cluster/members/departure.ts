@@ -32,7 +32,7 @@ export async function depart(change: Change, wallet: string): Promise<void> {
     await noteNode(context, number, { leaving: false });
     throw error;
   });
-  say(asked[place]);
+  say(requests[place]);
   // Ignores its exit code, which may ask for a restart: a restarted node would register anew.
   context.supervisor.expectEnd(nodeName(number));
   // If a start resumes this departure, the node may have registered anew, and have counted before.
@@ -84,7 +84,7 @@ function seenIn({ members, mandate }: Membership, leaver: Leaver): Leaver {
 /** The node's place in the contract before its removal is requested. */
 type Place = "member" | "pending" | "absent";
 
-const asked: Readonly<Record<Place, string>> = {
+const requests: Readonly<Record<Place, string>> = {
   member: "departing: asked for on the chain",
   pending: "departing: it was not a member yet",
   absent: "not a member: the chain is asked for nothing",

@@ -8,7 +8,7 @@ import type { Context } from "../context.ts";
 import { guestSocket } from "../layout.ts";
 import { nodeName, nodeUrl, rpcUrlOf, serves } from "../node.ts";
 import { answerTimeoutMs, blocksMs, startAgents, startNode } from "../nodes.ts";
-import { agentServiceOf, askAgainMs, type Change, type Patience } from "./change.ts";
+import { agentServiceOf, askAgainMs, type Change, type WaitLimits } from "./change.ts";
 import { operatorOf } from "./operator.ts";
 import { noteNode, strikeNode } from "./roll.ts";
 import { isLive, lagAt, type NodeStatus, statusAt } from "./status.ts";
@@ -21,7 +21,7 @@ const graceMs = 3_500;
  *
  * @throws ChangeError
  */
-export async function join(change: Change, patience: Patience): Promise<void> {
+export async function join(change: Change, limits: WaitLimits): Promise<void> {
   const { context, number, say, signal } = change;
   const name = nodeName(number);
   try {
@@ -30,7 +30,7 @@ export async function join(change: Change, patience: Patience): Promise<void> {
     const wallet = await provide(change);
     await startNode(context, number);
     say(`started at ${nodeUrl(context.record(), number)}`);
-    await untilMember(change, wallet, patience);
+    await untilMember(change, wallet, limits);
     say(await placeOf(context, name, wallet));
   } catch (error) {
     signal.throwIfAborted();
@@ -56,8 +56,8 @@ async function provide({ context, number, say }: Change): Promise<string> {
   return wallet;
 }
 
-async function untilMember(change: Change, wallet: string, patience: Patience): Promise<void> {
-  const { timeoutMs, abandoned } = patience;
+async function untilMember(change: Change, wallet: string, limits: WaitLimits): Promise<void> {
+  const { timeoutMs, abandoned } = limits;
   const { context, number, say, signal } = change;
   const [name, url] = [nodeName(number), nodeUrl(context.record(), number)];
   const until = performance.now() + timeoutMs;

@@ -102,7 +102,7 @@ test("whoever may not is told what is missing, and who they are not is asked fir
   const denied = new CallError({ code: "command.denied", reason }, reason);
   const tell = (route: string) => {
     const call = flags.calls.find((each) => each.route === route) ?? expect.fail();
-    return () => sayWhatIsMissing({ of: flags, call })(denied);
+    return () => sayWhatIsMissing({ definition: flags, call })(denied);
   };
   const takes = (what: string) => `${reason}: ${what} "dstack-cluster/flags"`;
   expect(tell("GET /flags")).toThrow(takes("GET /flags takes the permission to read"));

@@ -18,8 +18,8 @@ test.each([
 });
 
 test("a port at which a member of the same machine answers clients or peers is not published", () => {
-  const doors = ["127.0.0.1:8081", "127.0.0.1:8082", "127.0.0.1:8281", "node.example:8083"];
-  const publish = (...ports: number[]) => expectFree("http://127.0.0.1:8081", ports, doors);
+  const addresses = ["127.0.0.1:8081", "127.0.0.1:8082", "127.0.0.1:8281", "node.example:8083"];
+  const publish = (...ports: number[]) => expectFree("http://127.0.0.1:8081", ports, addresses);
   expect(() => publish(8080, 8082)).toThrow("port 8082 is a member's own");
   expect(() => publish(8281)).toThrow("port 8281 is a member's own");
   expect(() => publish(8083)).not.toThrow();

@@ -106,7 +106,7 @@ function notingLevers(pulled: unknown[]): Levers {
       pulled.push(request);
       return "pulled";
     },
-    letGo: async () => void pulled.push("let go"),
+    releaseLevers: async () => void pulled.push("let go"),
     marksOn: (number) => (number === 4 ? [{ text: "clock +1h", hampers: false }] : []),
     clone: () => ({ program: "node", args: [], env: {}, logFile: "" }),
   };

@@ -3,14 +3,14 @@
  *
  * Safety assumes: engine and kernel enforce a container's limits. It gets no network unless it has ports, no disk, only
  * the capabilities that it asks for, and limited memory, processors and processes. All that it sees of the member is
- * the folder with the socket of its own door.
+ * the folder with its own workload socket.
  */
 import { hash } from "node:crypto";
 import { posix } from "node:path";
 import { sortedJson } from "../../typedCall.ts";
 import { type Template, templateOf } from "../spec.ts";
 
-export const doorFolder = "/run/dstack-cluster";
+export const socketMount = "/run/dstack-cluster";
 const processesMax = 512;
 const logBytes = { "max-size": "1m", "max-file": "2" };
 /** If memory runs out, the kernel ends workloads before the node. */
@@ -25,8 +25,8 @@ export type Replica = {
   /** Includes the sealed variables. */
   readonly env: Readonly<Record<string, string>>;
   readonly labels: Readonly<Record<string, string>>;
-  /** The folder of its door, by its path on the engine's machine. */
-  readonly door: string;
+  /** The folder of its workload socket, by its path on the engine's machine. */
+  readonly socketFolder: string;
   /** null for no network. */
   readonly network: string | null;
   /** The addresses of this machine on which its ports are published. */
@@ -40,7 +40,7 @@ export function templateHash(spec: Template): string {
 
 /** The body of `POST /containers/create`. */
 export function containerFor(replica: Replica): object {
-  const { template, image, env, labels, door, network, publishedAt } = replica;
+  const { template, image, env, labels, socketFolder, network, publishedAt } = replica;
   const { command, ports, resources, capabilities } = template;
   const memory = resources.memoryMb * 2 ** 20;
   const published = ports.map(({ port, published }) => [
@@ -78,7 +78,7 @@ export function containerFor(replica: Replica): object {
       // The engine's resolver would send queries to the outside for the container.
       ...(network === null || template.egress ? {} : { Dns: ["127.0.0.1"] }),
       Tmpfs: inMemory(replica, resources.memoryMb),
-      Mounts: [{ Type: "bind", Source: door, Target: doorFolder, ReadOnly: true }],
+      Mounts: [{ Type: "bind", Source: socketFolder, Target: socketMount, ReadOnly: true }],
       LogConfig: { Type: "json-file", Config: logBytes },
       // The member restarts it. The engine would do so even while the member is cut off.
       RestartPolicy: { Name: "no" },
@@ -91,6 +91,6 @@ function inMemory({ template, volumes }: Replica, memoryMb: number): Record<stri
   const folders = [...template.writable, ...volumes].map((path) => posix.resolve("/", path));
   const options = `rw,nosuid,nodev,mode=1777,size=${memoryMb}m`;
   return Object.fromEntries(
-    ["/tmp", ...folders].filter((path) => path !== doorFolder).map((path) => [path, options]),
+    ["/tmp", ...folders].filter((path) => path !== socketMount).map((path) => [path, options]),
   );
 }

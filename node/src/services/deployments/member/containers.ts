@@ -10,7 +10,7 @@ import type { Machine } from "./machine.ts";
 import { type Networks, unless } from "./networks.ts";
 
 /** The environment of a member's workloads. */
-export type Ground = {
+export type WorkloadHost = {
   readonly engine: Engine;
   readonly machine: Machine;
   readonly networks: Networks;
@@ -29,7 +29,7 @@ export type Container = {
   /** Why it ended, in words, if the engine knows; else "". */
   readonly why: string;
   readonly ports: Readonly<Record<string, readonly Binding[] | null>>;
-  /** The inode of the folder in which it sees its door; null if it has no such label. */
+  /** The inode of the folder in which it sees its workload socket; null if it has no such label. */
   readonly folder: string | null;
 };
 type Binding = { readonly HostIp: string; readonly HostPort: string };
@@ -68,7 +68,7 @@ export type Listed = {
  * @param only a second label to filter by: the full list contains every container's command, and may be too long
  */
 export async function listContainers(
-  { engine, label }: Pick<Ground, "engine" | "label">,
+  { engine, label }: Pick<WorkloadHost, "engine" | "label">,
   only = placeLabel,
 ): Promise<ReadonlyMap<string, Listed>> {
   type ListedContainer = {
@@ -85,20 +85,26 @@ export async function listContainers(
       const aloneMsMax = alone === undefined ? null : Number(alone);
       const template = Labels[templateLabel] ?? "";
       const isRunning = State === "running";
-      const its = { id: Id, image: ImageID, template, isRunning, aloneMsMax };
-      return [Labels[placeLabel] ?? "", its];
+      const container = { id: Id, image: ImageID, template, isRunning, aloneMsMax };
+      return [Labels[placeLabel] ?? "", container];
     }),
   );
 }
 
 /** null if there is none. */
-export async function findContainer(ground: Ground, place: string): Promise<Container | null> {
-  const its = (await listContainers(ground, `${placeLabel}=${place}`)).get(place);
-  return its === undefined ? null : await inspectContainer(ground, its.id);
+export async function findContainer(
+  workloadHost: WorkloadHost,
+  place: string,
+): Promise<Container | null> {
+  const listed = (await listContainers(workloadHost, `${placeLabel}=${place}`)).get(place);
+  return listed === undefined ? null : await inspectContainer(workloadHost, listed.id);
 }
 
-export async function inspectContainer({ engine }: Ground, id: string): Promise<Container | null> {
-  const its = await engine
+export async function inspectContainer(
+  { engine }: WorkloadHost,
+  id: string,
+): Promise<Container | null> {
+  const inspected = await engine
     .json<{
       readonly State: {
         readonly Status: string;
@@ -111,12 +117,12 @@ export async function inspectContainer({ engine }: Ground, id: string): Promise<
       readonly NetworkSettings: { readonly Ports: Container["ports"] };
     }>("GET", `/containers/${id}/json`)
     .catch(notThere);
-  if (its === null) return null;
-  const { Status, Running, ExitCode, OOMKilled, Error: error } = its.State;
+  if (inspected === null) return null;
+  const { Status, Running, ExitCode, OOMKilled, Error: error } = inspected.State;
   const why = OOMKilled ? "it took more memory than it asked for" : error;
-  const { Ports: ports } = its.NetworkSettings;
+  const { Ports: ports } = inspected.NetworkSettings;
   const hasRun = Status !== "created";
-  const folder = its.Config.Labels[folderLabel] ?? null;
+  const folder = inspected.Config.Labels[folderLabel] ?? null;
   return { id, isRunning: Running, hasRun, exitCode: ExitCode, why, ports, folder };
 }
 
@@ -136,13 +142,13 @@ export type Making = {
   readonly image: string;
   readonly volumes: readonly string[];
   readonly env: Readonly<Record<string, string>>;
-  /** The folder of its door, by its path at this node. */
+  /** The folder of its workload socket, by its path at this node. */
   readonly folder: string;
 };
 
 /** @returns the container's id */
-export async function makeContainer(ground: Ground, making: Making): Promise<string> {
-  const { engine, machine, networks, label } = ground;
+export async function makeContainer(workloadHost: WorkloadHost, making: Making): Promise<string> {
+  const { engine, machine, networks, label } = workloadHost;
   const { place, aloneMsMax, template, folder } = making;
   const [owner = "", node = ""] = label.split("=");
   const body = containerFor({
@@ -154,7 +160,7 @@ export async function makeContainer(ground: Ground, making: Making): Promise<str
       [folderLabel]: await inodeOf(folder),
       ...(aloneMsMax === null ? {} : { [aloneLabel]: String(aloneMsMax) }),
     },
-    door: machine.seen(folder),
+    socketFolder: machine.seen(folder),
     network:
       template.ports.length === 0 && !template.egress ? null : await networks.forWorkload(template),
     publishedAt: machine.publishedAt,
@@ -180,12 +186,12 @@ function withoutItsWords(error: unknown): never {
   throw new EngineError(error.status, `${why}: its words are left out, for they may quote secrets`);
 }
 
-export async function startContainer({ engine }: Ground, id: string): Promise<void> {
+export async function startContainer({ engine }: WorkloadHost, id: string): Promise<void> {
   await engine.bytes("POST", `/containers/${id}/start`);
 }
 
 /** Resolves once it no longer runs, or the engine is away. */
-export async function endOf({ engine }: Ground, id: string): Promise<void> {
+export async function endOf({ engine }: WorkloadHost, id: string): Promise<void> {
   await engine
     .bytes("POST", `/containers/${id}/wait`, { silenceMsMax: 0 })
     .catch(() => pause(againMs));
@@ -193,18 +199,18 @@ export async function endOf({ engine }: Ground, id: string): Promise<void> {
 
 /** @param seconds time for it to end by itself */
 export async function stopContainer(
-  { engine }: Pick<Ground, "engine">,
+  { engine }: Pick<WorkloadHost, "engine">,
   id: string,
   seconds: number,
 ) {
   const query = { t: String(seconds) };
-  const asked = { query, silenceMsMax: (seconds + 10) * 1_000 };
-  await engine.bytes("POST", `/containers/${id}/stop`, asked).catch(notThere);
+  const options = { query, silenceMsMax: (seconds + 10) * 1_000 };
+  await engine.bytes("POST", `/containers/${id}/stop`, options).catch(notThere);
 }
 
 /** @param seconds time for it to end by itself; 0 to end it at once */
 export async function removeContainer(
-  { engine, networks }: Pick<Ground, "engine" | "networks">,
+  { engine, networks }: Pick<WorkloadHost, "engine" | "networks">,
   id: string,
   seconds: number,
 ): Promise<void> {
@@ -216,13 +222,13 @@ export async function removeContainer(
 }
 
 /** The last lines of its output. @param tail how many lines */
-export async function logsOf({ engine }: Ground, id: string, tail: number): Promise<string> {
+export async function logsOf({ engine }: WorkloadHost, id: string, tail: number): Promise<string> {
   const query = { stdout: "1", stderr: "1", tail: String(tail) };
   return unframed(await engine.bytes("GET", `/containers/${id}/logs`, { query }));
 }
 
 /** The URLs for clients, by the container's own ports. */
-export function urlsOf({ machine, endpoint }: Ground, { ports }: Container): Replica["urls"] {
+export function urlsOf({ machine, endpoint }: WorkloadHost, { ports }: Container): Replica["urls"] {
   return Object.entries(ports).flatMap(([name, bindings]) => {
     const own = bindings?.find(({ HostIp }) => HostIp === machine.publishedAt[0]);
     if (own === undefined) return [];
@@ -231,7 +237,7 @@ export function urlsOf({ machine, endpoint }: Ground, { ports }: Container): Rep
 }
 
 /** The address at which this node reaches one of its ports. @throws Error if the port is not published */
-export function addressIn({ machine }: Ground, { ports }: Container, port: number) {
+export function addressIn({ machine }: WorkloadHost, { ports }: Container, port: number) {
   const { at, host } = machine.reached;
   const binding = ports[`${port}/tcp`]?.find(({ HostIp }) => HostIp === machine.publishedAt[at]);
   if (binding === undefined) throw new Error(`port ${port} is none of its ports`);

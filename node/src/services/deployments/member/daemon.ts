@@ -20,7 +20,7 @@ import {
   versionOf,
 } from "../tables.ts";
 import { type Boot, createBoot } from "./boot.ts";
-import { type Ground, listContainers, removeContainer } from "./containers.ts";
+import { listContainers, removeContainer, type WorkloadHost } from "./containers.ts";
 import { findWorkloadHost } from "./findWorkloadHost.ts";
 import { nowMs } from "./guard.ts";
 import { createGuarded } from "./guarded.ts";
@@ -45,7 +45,7 @@ export type OwnMachine = {
   /** Whether it publishes its capacity only sealed. */
   readonly isSealed: boolean;
 };
-type Stands = { readonly ground: Ground } & Pick<Sign, "capacity" | "sealed">;
+type Stands = { readonly workloadHost: WorkloadHost } & Pick<Sign, "capacity" | "sealed">;
 
 export async function runWorkloads(
   at: MemberContext,
@@ -76,22 +76,26 @@ export async function runWorkloads(
     else silence.beginAnew();
     const { stands, reason } = engine();
     if (stands !== null) {
-      const { ground } = stands;
+      const { workloadHost } = stands;
       const keeping = {
-        ground,
+        workloadHost,
         at,
-        doors: at.doors,
+        addresses: at.addresses,
         folder: at.folder,
         guarded,
         boot,
         lookAt: (place: string) => at.read(({ replicas }) => replicas.get(place)),
-        envOf: (its: Deployment) => envOf(at, its),
+        envOf: (deployment: Deployment) => envOf(at, deployment),
         // Reads the present version, because a wrong login gets replaced while the replica keeps trying.
-        loginOf: (its: Deployment) =>
-          loginOf(at, at.read((c) => versionOf(c, { ...its, deployment: its.name })) ?? its),
+        loginOf: (deployment: Deployment) =>
+          loginOf(
+            at,
+            at.read((c) => versionOf(c, { ...deployment, deployment: deployment.name })) ??
+              deployment,
+          ),
       };
       if ([...own.values()].some(({ stopAfterDisconnectMs }) => stopAfterDisconnectMs !== null)) {
-        telling(() => guarded.tell(ground));
+        telling(() => guarded.tell(workloadHost));
       }
       const members = at.members();
       const hasLeft = members.length > 0 && !members.includes(at.member);
@@ -103,8 +107,8 @@ export async function runWorkloads(
           version ?? deployments.get(replica.deployment) ?? null,
         );
       });
-      if (isCurrent) tidying(() => removeOrphans(ground, (place) => keepers.has(place)));
-      images.look(ground, deployments);
+      if (isCurrent) tidying(() => removeOrphans(workloadHost, (place) => keepers.has(place)));
+      images.look(workloadHost, deployments);
     }
     voice.say(
       {
@@ -133,8 +137,8 @@ function createVoice(at: MemberContext, report: SignReport, boot: Boot) {
     heardAtMs: () => heard.atMs,
     /** Whether this member's view of the cluster is at least as new as its own last report. */
     isHeardIn(self: Member | undefined): boolean {
-      const [of, nth] = self?.beat.split("/") ?? [];
-      return heard.nth > 0 && of === boot.id && Number(nth) >= heard.nth;
+      const [beatBoot, nth] = self?.beat.split("/") ?? [];
+      return heard.nth > 0 && beatBoot === boot.id && Number(nth) >= heard.nth;
     },
     say(sign: Omit<Sign, "beat">, { self, isBusy }: Pick<View, "self" | "isBusy">): void {
       const { replicas, images, silent, gone, capacity, sealed, reason } = sign;
@@ -147,10 +151,10 @@ function createVoice(at: MemberContext, report: SignReport, boot: Boot) {
         self?.reason !== reason;
       if (!isNews && !(isBusy && nowMs() - sentMs >= beatMs)) return;
       saying(async () => {
-        const its = { nth: sentNth + 1, atMs: nowMs() };
-        [sentNth, sentMs] = [its.nth, its.atMs];
-        await at.report(report, { ...sign, beat: `${boot.id}/${its.nth}` });
-        heard = its;
+        const sent = { nth: sentNth + 1, atMs: nowMs() };
+        [sentNth, sentMs] = [sent.nth, sent.atMs];
+        await at.report(report, { ...sign, beat: `${boot.id}/${sent.nth}` });
+        heard = sent;
       });
     },
   };
@@ -169,14 +173,14 @@ function findEngine(at: MemberContext, { socket, isSealed }: OwnMachine) {
     if (socket !== null) {
       asking(async () => {
         try {
-          const { ground, capacity } = await findWorkloadHost(socket, at);
+          const { workloadHost, capacity } = await findWorkloadHost(socket, at);
           known ??= isSealed
             ? {
-                ground,
+                workloadHost,
                 capacity: null,
                 sealed: sealCapacity(await at.secret(capacityKey), capacity),
               }
-            : { ground, capacity, sealed: null };
+            : { workloadHost, capacity, sealed: null };
           found = { stands: known, reason: null };
         } catch (error) {
           const stands = known && { ...known, capacity: null, sealed: null };
@@ -193,25 +197,25 @@ function findEngine(at: MemberContext, { socket, isSealed }: OwnMachine) {
 export function createResolver(at: MemberContext) {
   const resolving = oneAtATime(at, "images are not looked for");
   let [images, askedMs]: [Sign["images"], number] = [{}, Number.NEGATIVE_INFINITY];
-  let asked: ReadonlySet<number> = new Set();
+  let handled: ReadonlySet<number> = new Set();
   type Deployments = View["deployments"];
   return {
-    look(ground: Ground, deployments: Deployments): void {
+    look(workloadHost: WorkloadHost, deployments: Deployments): void {
       const unknown = [...deployments.values()].filter(({ image }) => image === null);
-      const isNew = unknown.some(({ generation }) => !asked.has(generation));
+      const isNew = unknown.some(({ generation }) => !handled.has(generation));
       if (!isNew && (unknown.length === 0 || nowMs() - askedMs < againMs)) return;
       resolving(async () => {
-        [askedMs, asked] = [nowMs(), new Set(unknown.map(({ generation }) => generation))];
-        images = await resolveAll(at, ground, unknown);
+        [askedMs, handled] = [nowMs(), new Set(unknown.map(({ generation }) => generation))];
+        images = await resolveAll(at, workloadHost, unknown);
       });
     },
     /** The results that the cluster does not have yet. */
     found: ({ deployments, waiting }: Pick<View, "deployments" | "waiting">): Sign["images"] =>
       Object.fromEntries(
         Object.entries(images).filter(([name, { generation, image, reason }]) => {
-          const its = deployments.get(name);
+          const deployment = deployments.get(name);
           const isNews = image !== null || waiting.get(name) !== reason;
-          return its?.generation === generation && its.image === null && isNews;
+          return deployment?.generation === generation && deployment.image === null && isNews;
         }),
       ),
   };
@@ -225,7 +229,7 @@ function lookAt(at: MemberContext) {
     return {
       deployments: new Map(deployments.entries()) as ReadonlyMap<string, Deployment>,
       waiting: new Map(waiting.entries()) as ReadonlyMap<string, string>,
-      own: new Map([...replicas.entries()].filter(([, its]) => its.member === at.member)),
+      own: new Map([...replicas.entries()].filter(([, replica]) => replica.member === at.member)),
       self: all.find(({ member }) => member === at.member),
       others: all.filter(({ member }) => member !== at.member),
       isBusy: deployments.size > 0 || replicas.size > 0,
@@ -263,15 +267,18 @@ function tend(
 }
 
 /** Removes containers with this member's label that an earlier process left, and that the cluster no longer lists. */
-async function removeOrphans(ground: Ground, isKnown: (place: string) => boolean): Promise<void> {
-  for (const [place, { id }] of await listContainers(ground)) {
-    if (!isKnown(place)) await removeContainer(ground, id, 0);
+async function removeOrphans(
+  workloadHost: WorkloadHost,
+  isKnown: (place: string) => boolean,
+): Promise<void> {
+  for (const [place, { id }] of await listContainers(workloadHost)) {
+    if (!isKnown(place)) await removeContainer(workloadHost, id, 0);
   }
 }
 
 async function resolveAll(
   at: MemberContext,
-  { engine }: Ground,
+  { engine }: WorkloadHost,
   all: readonly Deployment[],
 ): Promise<Sign["images"]> {
   const found = all.map(async (deployment) => {
@@ -279,11 +286,11 @@ async function resolveAll(
     const resolving = loginOf(at, deployment).then((login) =>
       resolveImage(engine, spec.image, login),
     );
-    const its = await resolving.then(
+    const resolved = await resolving.then(
       (image) => ({ image, reason: null }),
       (error) => ({ image: null, reason: shortened(`${spec.image}: ${reasonOf(error)}`) }),
     );
-    return [name, { generation, ...its }] as const;
+    return [name, { generation, ...resolved }] as const;
   });
   return Object.fromEntries(await Promise.all(found));
 }

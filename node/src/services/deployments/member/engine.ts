@@ -30,9 +30,9 @@ type RequestOptions = {
 
 export type Engine = {
   /** Returns the answer as JSON. @throws EngineError with the engine's own message */
-  json<Answer>(method: string, path: string, asked?: RequestOptions): Promise<Answer>;
+  json<Answer>(method: string, path: string, options?: RequestOptions): Promise<Answer>;
   /** Returns the answer as bytes. @param bytesMax the rest is dropped */
-  bytes(method: string, path: string, asked?: RequestOptions, bytesMax?: number): Promise<Buffer>;
+  bytes(method: string, path: string, options?: RequestOptions, bytesMax?: number): Promise<Buffer>;
 };
 
 const answerBytesMax = 16 * 2 ** 20;
@@ -53,7 +53,7 @@ export function engineAt(socket: string, silenceMsMax = 30_000): Engine {
   ): Promise<Buffer> {
     const { status, answer } = await new Promise<{ status: number; answer: Buffer }>(
       (resolve, reject) => {
-        const asked = request(
+        const outgoing = request(
           {
             socketPath: socket,
             method,
@@ -80,9 +80,11 @@ export function engineAt(socket: string, silenceMsMax = 30_000): Engine {
             response.on("error", reject);
           },
         );
-        asked.on("timeout", () => asked.destroy(new Error(`it was silent for ${silenceMs} ms`)));
-        asked.on("error", reject);
-        asked.end(body === undefined || Buffer.isBuffer(body) ? body : JSON.stringify(body));
+        outgoing.on("timeout", () =>
+          outgoing.destroy(new Error(`it was silent for ${silenceMs} ms`)),
+        );
+        outgoing.on("error", reject);
+        outgoing.end(body === undefined || Buffer.isBuffer(body) ? body : JSON.stringify(body));
       },
     ).catch((error: Error) => {
       throw new EngineError(0, `the engine at ${socket}: ${error.message}`, { cause: error });
@@ -92,8 +94,8 @@ export function engineAt(socket: string, silenceMsMax = 30_000): Engine {
   }
   return {
     bytes,
-    async json(method, path, asked) {
-      const answer = await bytes(method, path, asked, answerBytesMax + 1);
+    async json(method, path, options) {
+      const answer = await bytes(method, path, options, answerBytesMax + 1);
       if (answer.length > answerBytesMax) {
         const most = `more than ${answerBytesMax} bytes`;
         throw new EngineError(0, `the engine at ${socket} answered ${method} ${path} with ${most}`);

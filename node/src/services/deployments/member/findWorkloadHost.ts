@@ -2,7 +2,7 @@
 import { createHash } from "node:crypto";
 import { z } from "../../../framework/service.ts";
 import type { Capacity } from "../tables.ts";
-import type { Ground } from "./containers.ts";
+import type { WorkloadHost } from "./containers.ts";
 import { EngineError, engineAt } from "./engine.ts";
 import { machineOf } from "./machine.ts";
 import { networksOf } from "./networks.ts";
@@ -22,7 +22,7 @@ type Whose = {
 export async function findWorkloadHost(
   socket: string,
   { endpoint, folder }: Whose,
-): Promise<{ readonly ground: Ground; readonly capacity: Capacity }> {
+): Promise<{ readonly workloadHost: WorkloadHost; readonly capacity: Capacity }> {
   const engine = engineAt(socket);
   const info = infoShape.safeParse(await engine.json("GET", "/info"));
   if (!info.success) throw new EngineError(0, `what is at ${socket} is no container engine`);
@@ -34,7 +34,7 @@ export async function findWorkloadHost(
   const networks = networksOf(engine, node, label);
   const memoryMb = Math.floor((MemTotal / 2 ** 20) * lentShare);
   return {
-    ground: { engine, machine, networks, label, endpoint },
+    workloadHost: { engine, machine, networks, label, endpoint },
     capacity: { cpu: NCPU, memoryMb },
   };
 }

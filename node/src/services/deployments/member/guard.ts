@@ -11,7 +11,7 @@ import { createServer } from "node:net";
 import { setTimeout as pause } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { reasonOf } from "../../../errors.ts";
-import { aloneLabel, type Ground, listContainers, removeContainer } from "./containers.ts";
+import { aloneLabel, listContainers, removeContainer, type WorkloadHost } from "./containers.ts";
 import { type Engine, engineAt } from "./engine.ts";
 import { networksOf, unless } from "./networks.ts";
 
@@ -23,7 +23,7 @@ export const role = "guard";
 export const guardLabel = "dstack-cluster.guard";
 const notThere = unless(404, 409);
 /** A socket in its working folder, on which the node says when it was last heard. */
-export const door = "guard.sock";
+export const guardSocket = "guard.sock";
 
 /** Read from a clock that all processes of a machine share, and that nobody can set. */
 export const nowMs = (): number => Number(process.hrtime.bigint() / 1_000_000n);
@@ -45,20 +45,20 @@ async function guard(socket: string, label: string, heard: string): Promise<void
   let problem: string | null = null;
   const server = createServer((node) => {
     node.on("error", () => node.destroy());
-    node.once("data", (said) => {
-      heardAtMs = Math.max(heardAtMs, Number(said) || 0);
+    node.once("data", (data) => {
+      heardAtMs = Math.max(heardAtMs, Number(data) || 0);
       askedAtMs = nowMs();
       node.end(problem ?? role);
     });
   });
   // An earlier guard may have left the socket, or hang.
-  await rm(door, { force: true });
-  server.listen(door);
+  await rm(guardSocket, { force: true });
+  server.listen(guardSocket);
   const engine = engineAt(socket, engineSilenceMsMax);
-  const ground = { engine, networks: networksOf(engine, "", label), label };
+  const workloadHost = { engine, networks: networksOf(engine, "", label), label };
   for (let waitMs = beginMs; ; waitMs = lookMs) {
     await pause(waitMs);
-    const left = await endThoseAlone(ground, nowMs() - heardAtMs - graceMs).catch(reasonOf);
+    const left = await endThoseAlone(workloadHost, nowMs() - heardAtMs - graceMs).catch(reasonOf);
     problem = typeof left === "string" ? left : null;
     if (left === 0 && nowMs() - askedAtMs > unusedMs) {
       await removeGuards(engine, label).catch(() => undefined);
@@ -77,14 +77,14 @@ export async function removeGuards(engine: Engine, label: string): Promise<void>
 
 /** @returns how many containers there were to guard */
 async function endThoseAlone(
-  ground: Pick<Ground, "engine" | "networks" | "label">,
+  workloadHost: Pick<WorkloadHost, "engine" | "networks" | "label">,
   aloneMs: number,
 ): Promise<number> {
-  const guarded = [...(await listContainers(ground, aloneLabel)).values()];
+  const guarded = [...(await listContainers(workloadHost, aloneLabel)).values()];
   const over = guarded.filter(({ aloneMsMax }) => aloneMs >= (aloneMsMax ?? 0));
-  await Promise.all(over.map(({ id }) => removeContainer(ground, id, 0)));
+  await Promise.all(over.map(({ id }) => removeContainer(workloadHost, id, 0)));
   return guarded.length;
 }
 
-const [, , asked, socket = "", label = "", heard = ""] = process.argv;
-if (asked === role) await guard(socket, label, heard);
+const [, , givenRole, socket = "", label = "", heard = ""] = process.argv;
+if (givenRole === role) await guard(socket, label, heard);

@@ -6,9 +6,9 @@ import { join, resolve } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { makeFolder } from "../../../folder.ts";
 import type { Replica } from "../tables.ts";
-import type { Ground } from "./containers.ts";
+import type { WorkloadHost } from "./containers.ts";
 import type { Engine } from "./engine.ts";
-import { door, guardLabel, nowMs, program, removeGuards, role, unusedMs } from "./guard.ts";
+import { guardLabel, guardSocket, nowMs, program, removeGuards, role, unusedMs } from "./guard.ts";
 import type { Own } from "./machine.ts";
 import { unless } from "./networks.ts";
 
@@ -18,7 +18,7 @@ export type Guarded = {
    *
    * @throws Error with what keeps the guard from its work
    */
-  tell(ground: Ground): Promise<void>;
+  tell(workloadHost: WorkloadHost): Promise<void>;
   /**
    * Resolves once there is a guard, and the member is heard. Create the container before this call, and start it after:
    * then the guard removes it if this process hangs in between.
@@ -50,7 +50,7 @@ export function createGuarded({ socket, folder, heardAtMs }: Needs): Guarded {
 
   async function say(): Promise<boolean> {
     const saidAtMs = nowMs();
-    const answer = await sayAt(join(folder, door), String(heardAtMs()));
+    const answer = await sayAt(join(folder, guardSocket), String(heardAtMs()));
     if (answer === null) return false;
     if (answer !== role) throw new Error(`its guard: ${answer}`);
     answeredAtMs = saidAtMs;
@@ -58,10 +58,10 @@ export function createGuarded({ socket, folder, heardAtMs }: Needs): Guarded {
   }
 
   return {
-    async tell(ground) {
+    async tell(workloadHost) {
       if (await say()) return;
       await makeFolder(folder);
-      await start(ground, { socket: resolve(socket), folder: resolve(folder), heardAtMs });
+      await start(workloadHost, { socket: resolve(socket), folder: resolve(folder), heardAtMs });
       for (const startedMs = nowMs(); !(await say()); await pause(lookMs)) {
         if (nowMs() - startedMs > startMsMax) throw new Error("it was started, and says nothing");
       }
@@ -80,11 +80,11 @@ export function createGuarded({ socket, folder, heardAtMs }: Needs): Guarded {
 /** @returns the guard's role, or what keeps it from its work; null if no guard has answered */
 function sayAt(path: string, text: string): Promise<string | null> {
   return new Promise((resolve) => {
-    const asked = connect(path, () => asked.write(text));
-    asked.setTimeout(answerMsMax, () => asked.destroy());
-    asked.on("data", (said) => resolve(String(said)));
-    asked.on("error", () => asked.destroy());
-    asked.on("close", () => resolve(null));
+    const socket = connect(path, () => socket.write(text));
+    socket.setTimeout(answerMsMax, () => socket.destroy());
+    socket.on("data", (data) => resolve(String(data)));
+    socket.on("error", () => socket.destroy());
+    socket.on("close", () => resolve(null));
   });
 }
 
@@ -92,8 +92,8 @@ function sayAt(path: string, text: string): Promise<string | null> {
  * Starts the guard in a container, which the engine restarts if it is killed. So a service manager that kills this node
  * with all its child processes leaves the guard running.
  */
-async function start({ engine, machine, label }: Ground, its: Needs): Promise<void> {
-  const { socket, folder, heardAtMs } = its;
+async function start({ engine, machine, label }: WorkloadHost, needs: Needs): Promise<void> {
+  const { socket, folder, heardAtMs } = needs;
   const { own, seen } = machine;
   const { image, user, capabilities, groups } = own ?? (await likeThisProcess(engine));
   const body = {

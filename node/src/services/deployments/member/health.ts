@@ -46,28 +46,28 @@ function checkPort(
     const failBy = ({ code = "", message }: NodeJS.ErrnoException) =>
       fail(["ECONNREFUSED", "ECONNRESET"].includes(code) ? closed : message);
     if (health.kind === "tcp") {
-      const asked = connect({ ...address, signal });
+      const socket = connect({ ...address, signal });
       const end = (isWell: boolean) => {
-        asked.destroy();
+        socket.destroy();
         if (isWell) resolve();
         else fail(closed);
       };
       // An engine's proxy accepts every connection, and closes it at once if the container does not accept it.
       const openMs = Math.min(openMsMax, health.timeoutMs / 2);
-      asked.on("connect", () => asked.setTimeout(openMs, () => end(true)));
-      asked
+      socket.on("connect", () => socket.setTimeout(openMs, () => end(true)));
+      socket
         .on("data", () => end(true))
         .on("end", () => end(false))
         .on("error", failBy);
       return;
     }
-    const asked = request({ ...address, path: health.path, signal }, ({ statusCode = 0 }) => {
+    const outgoing = request({ ...address, path: health.path, signal }, ({ statusCode = 0 }) => {
       const isWell = statusCode >= 200 && statusCode < 400;
       if (isWell) resolve();
       else fail(`${health.path} answered ${statusCode}`);
-      asked.destroy();
+      outgoing.destroy();
     });
-    asked.on("error", failBy).end();
+    outgoing.on("error", failBy).end();
   });
 }
 

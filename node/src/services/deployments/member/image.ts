@@ -52,10 +52,10 @@ export async function bringImage(
   if (image.startsWith("sha256:")) throw new Error(`this member's machine has no image ${image}`);
   const headers = await onPulling();
   const query = { fromImage: image };
-  const asked = { query, headers, silenceMsMax: pullSilenceMsMax };
-  const told = (await engine.bytes("POST", "/images/create", asked)).toString("utf8");
+  const options = { query, headers, silenceMsMax: pullSilenceMsMax };
+  const progress = (await engine.bytes("POST", "/images/create", options)).toString("utf8");
   // The engine answers 200 before it knows the outcome.
-  const wrong = told.split("\n").flatMap((line) => {
+  const wrong = progress.split("\n").flatMap((line) => {
     const { error } = line.trim() === "" ? {} : (JSON.parse(line) as { readonly error?: string });
     return error ?? [];
   });

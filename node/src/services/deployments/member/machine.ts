@@ -47,11 +47,11 @@ export async function machineOf(engine: Engine, endpoint: string): Promise<Machi
   const everywhere = isLocal ? here : "0.0.0.0";
   const id = await ownId();
   // null if the container belongs to another engine, and this one runs inside it.
-  const its =
+  const own =
     id === null
       ? null
       : await engine.json<Inspected>("GET", `/containers/${id}/json`).catch(unless(404));
-  if (its === null) {
+  if (own === null) {
     return {
       publishedAt: [everywhere],
       reached: { at: 0, host: here },
@@ -59,19 +59,19 @@ export async function machineOf(engine: Engine, endpoint: string): Promise<Machi
       seen: resolve,
     };
   }
-  const gateway = Object.values(its.NetworkSettings.Networks).find(({ Gateway }) => Gateway !== "");
+  const gateway = Object.values(own.NetworkSettings.Networks).find(({ Gateway }) => Gateway !== "");
   const host = gateway?.Gateway ?? here;
   const isReached = !isLocal || host === here;
   return {
     publishedAt: isReached ? [everywhere] : [everywhere, host],
     reached: { at: isReached ? 0 : 1, host },
     own: {
-      image: its.Image,
-      user: its.Config.User,
-      capabilities: its.HostConfig.CapAdd ?? [],
-      groups: its.HostConfig.GroupAdd ?? [],
+      image: own.Image,
+      user: own.Config.User,
+      capabilities: own.HostConfig.CapAdd ?? [],
+      groups: own.HostConfig.GroupAdd ?? [],
     },
-    seen: (path) => seenBy(its.Mounts, resolve(path)),
+    seen: (path) => seenBy(own.Mounts, resolve(path)),
   };
 }
 

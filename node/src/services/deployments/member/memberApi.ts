@@ -7,7 +7,7 @@ import { replicasOf } from "../placement.ts";
 import { type books, nameOf } from "../tables.ts";
 import { containerOf } from "../views.ts";
 import { templateHash } from "./container.ts";
-import { findContainer, type Ground, listContainers, logsOf } from "./containers.ts";
+import { findContainer, listContainers, logsOf, type WorkloadHost } from "./containers.ts";
 import { findWorkloadHost } from "./findWorkloadHost.ts";
 import { digestsOf } from "./image.ts";
 
@@ -23,8 +23,8 @@ const question = z.union([
 ]);
 type Question = z.output<typeof question>;
 
-async function ask(at: MemberContext, member: string, asked: Question): Promise<string> {
-  const answer = await at.ask(member, Buffer.from(JSON.stringify(asked)));
+async function ask(at: MemberContext, member: string, question: Question): Promise<string> {
+  const answer = await at.ask(member, Buffer.from(JSON.stringify(question)));
   return Buffer.from(answer).toString("utf8");
 }
 
@@ -64,8 +64,10 @@ export async function logsFrom(
     refuse(404, "replica.unknown", { detail, replica: one });
   }
   const texts = replicas.map(async ({ id, member, deployment }) => {
-    const asked = { logs: `${deployment}/${id}`, tail };
-    const text = await ask(at, member, asked).catch((error) => `(no logs: ${reasonOf(error)})\n`);
+    const question = { logs: `${deployment}/${id}`, tail };
+    const text = await ask(at, member, question).catch(
+      (error) => `(no logs: ${reasonOf(error)})\n`,
+    );
     return `==> ${id} at ${at.read((c) => nameOf(c, member))} <==\n${withoutHeaders(text)}`;
   });
   const headers = { "content-type": "text/plain; charset=utf-8" };
@@ -92,7 +94,7 @@ export async function evidenceOf(
   const replicas = replicasAt(at, { params, refuse });
   // Even without replicas, a member's quote says that none are wanted now.
   const members = replicas.length === 0 ? [at.member] : replicas.map(({ member }) => member);
-  const said = [...new Set(members)].map(async (member) => {
+  const answers = [...new Set(members)].map(async (member) => {
     const evidence = await ask(at, member, { name: params.name, nonce }).then(
       (text) => JSON.parse(text) as object,
       (error: unknown) => ({ problem: reasonOf(error) }),
@@ -100,24 +102,24 @@ export async function evidenceOf(
     return { member, ...evidence };
   });
   const desired = await at.prove("deployments", params.name);
-  return Response.json({ desired, members: await Promise.all(said) });
+  return Response.json({ desired, members: await Promise.all(answers) });
 }
 
 /** Answers another member. */
 export async function answerOf(
-  asked: Uint8Array,
+  request: Uint8Array,
   at: MemberContext,
   socket: string | null,
 ): Promise<Uint8Array> {
-  const wanted = question.parse(JSON.parse(Buffer.from(asked).toString("utf8")));
-  const ground = socket === null ? null : (await findWorkloadHost(socket, at)).ground;
+  const wanted = question.parse(JSON.parse(Buffer.from(request).toString("utf8")));
+  const workloadHost = socket === null ? null : (await findWorkloadHost(socket, at)).workloadHost;
   if ("logs" in wanted) {
-    if (ground === null) throw new Error("this member has no container engine");
-    const its = await findContainer(ground, wanted.logs);
-    if (its === null) throw new Error("there is no container yet, or none any more");
-    return Buffer.from(await logsOf(ground, its.id, wanted.tail));
+    if (workloadHost === null) throw new Error("this member has no container engine");
+    const container = await findContainer(workloadHost, wanted.logs);
+    if (container === null) throw new Error("there is no container yet, or none any more");
+    return Buffer.from(await logsOf(workloadHost, container.id, wanted.tail));
   }
-  const runs = ground === null ? [] : await runsOn(ground);
+  const runs = workloadHost === null ? [] : await runsOn(workloadHost);
   const { member, chain } = at;
   const { chainId, contract } = chain;
   const deployment = await wantedNow(at, wanted.name);
@@ -125,11 +127,13 @@ export async function answerOf(
   return Buffer.from(JSON.stringify({ ...(await at.quote(text)), text }));
 }
 
-async function runsOn(ground: Ground): Promise<readonly object[]> {
-  const running = [...(await listContainers(ground))].filter(([, { isRunning }]) => isRunning);
+async function runsOn(workloadHost: WorkloadHost): Promise<readonly object[]> {
+  const running = [...(await listContainers(workloadHost))].filter(
+    ([, { isRunning }]) => isRunning,
+  );
   return Promise.all(
     running.map(async ([replica, { image, template }]) => {
-      return { replica, image, template, digests: await digestsOf(ground.engine, image) };
+      return { replica, image, template, digests: await digestsOf(workloadHost.engine, image) };
     }),
   );
 }

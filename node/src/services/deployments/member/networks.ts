@@ -30,7 +30,7 @@ export function networksOf(engine: Engine, node: string, label: string): Network
       const known = await engine.json<readonly { readonly Name: string }[]>("GET", "/networks", {
         query: { filters: JSON.stringify({ label: [label] }) },
       });
-      if (known.every((its) => its.Name !== Name)) {
+      if (known.every((network) => network.Name !== Name)) {
         await engine.json("POST", "/networks/create", { body }).catch(unless(exists));
       }
       return Name;

@@ -43,10 +43,12 @@ export function pendingWithoutEngine(
 ): Pick<Sign, "replicas" | "gone"> {
   // Lost replicas were already replaced.
   const all = [...own].filter(([, { state }]) => state !== "lost");
-  const gone = all.filter(([, its]) => its.stopAfterDisconnectMs === null).map(([place]) => place);
-  const waiting = all.flatMap(([place, its]): [string, Said][] => {
-    const { stopAfterDisconnectMs, exitCode, restarts } = its;
-    if (stopAfterDisconnectMs === null || (its.state === "exited" && its.reason === reason))
+  const gone = all
+    .filter(([, replica]) => replica.stopAfterDisconnectMs === null)
+    .map(([place]) => place);
+  const waiting = all.flatMap(([place, replica]): [string, Said][] => {
+    const { stopAfterDisconnectMs, exitCode, restarts } = replica;
+    if (stopAfterDisconnectMs === null || (replica.state === "exited" && replica.reason === reason))
       return [];
     return [[place, { state: "exited", reason, exitCode, restarts, urls: [] }]];
   });

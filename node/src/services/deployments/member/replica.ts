@@ -11,7 +11,6 @@ import type { Boot } from "./boot.ts";
 import {
   type Container,
   findContainer,
-  type Ground,
   inspectContainer,
   logsOf,
   makeContainer,
@@ -19,6 +18,7 @@ import {
   seesFolder,
   startContainer,
   stopContainer,
+  type WorkloadHost,
 } from "./containers.ts";
 import { EngineError } from "./engine.ts";
 import type { Guarded } from "./guarded.ts";
@@ -27,10 +27,10 @@ import { type Said, watch } from "./watch.ts";
 import { type Asking, openWorkloadSocket, type WorkloadSocket } from "./workloadSocket.ts";
 
 export type Keeping = {
-  readonly ground: Ground;
+  readonly workloadHost: WorkloadHost;
   readonly at: Asking;
-  readonly doors: () => readonly string[];
-  /** For the replicas' doors, on this member's disk. */
+  readonly addresses: () => readonly string[];
+  /** For the replicas' workload sockets, on this member's disk. */
   readonly folder: string;
   readonly envOf: (deployment: Deployment) => Promise<Readonly<Record<string, string>>>;
   /** The headers that authenticate the engine at a registry. */
@@ -59,7 +59,7 @@ type Life = Keeping & {
   readonly replica: Replica;
   /** Aborted when the replica is to end. */
   readonly signal: AbortSignal;
-  say(state: State, its?: Partial<Said>): void;
+  say(state: State, details?: Partial<Said>): void;
   /** null if it has no container here. */
   find(): Promise<Container | null>;
   /** Call it before creating a container. @throws the reason of `signal` if another boot has begun the replica */
@@ -88,7 +88,7 @@ export function keepReplica(
 ): Keeper {
   const stopping = new AbortController();
   const { signal } = stopping;
-  let said: Said = { ...replica };
+  let reported: Said = { ...replica };
   let [isGone, isHurried, wasHere] = [false, false, false];
   let why: string | null = null;
   const place = `${replica.deployment}/${replica.id}`;
@@ -98,19 +98,19 @@ export function keepReplica(
     signal,
     place,
     folder: join(keeping.folder, folderFor(place)),
-    say(state, { reason = null, ...its } = {}) {
+    say(state, { reason = null, ...details } = {}) {
       const short = reason && shortened(reason);
-      said = { ...said, exitCode: null, urls: [], ...its, reason: short, state };
+      reported = { ...reported, exitCode: null, urls: [], ...details, reason: short, state };
     },
     async find() {
-      const container = await findContainer(keeping.ground, place);
+      const container = await findContainer(keeping.workloadHost, place);
       wasHere ||= container?.isRunning === true;
       return container;
     },
     async claim() {
       if (wasHere) return;
       // The log only records which boot began a replica if something is reported about it.
-      if (replica.atMostOnce && said.state === "pending") life.say("pulling");
+      if (replica.atMostOnce && reported.state === "pending") life.say("pulling");
       wasHere = await keeping.boot.begins(() => keeping.lookAt(place), signal);
       if (wasHere) return;
       why = "its container is not here, and may run on where this member ran before";
@@ -121,17 +121,17 @@ export function keepReplica(
 
   async function live(): Promise<void> {
     const isToRun = deployment !== null && replica.wanted;
-    const door = isToRun ? await runWithDoor(life, deployment, () => said) : null;
-    const hasClients = said.state === "healthy" && said.urls.length > 0;
+    const socket = isToRun ? await runWithSocket(life, deployment, () => reported) : null;
+    const hasClients = reported.state === "healthy" && reported.urls.length > 0;
     life.say("stopping", { reason: why });
     if (hasClients && !isHurried) await pause(drainMs);
-    await clear(life, door, () => (isHurried ? 0 : endSeconds));
+    await clear(life, socket, () => (isHurried ? 0 : endSeconds));
     isGone = true;
   }
 
   live().catch((error) => life.say("exited", { reason: reasonOf(error) }));
   return {
-    said: () => said,
+    said: () => reported,
     isGone: () => isGone,
     wasHere: () => wasHere,
     stop(hurried) {
@@ -149,27 +149,27 @@ export const folderFor = (place: string): string =>
 export const shortened = (reason: string): string =>
   reason.slice(0, reasonMax).toWellFormed().replaceAll("\0", "");
 
-/** Runs the replica until it is to end. @returns its door, which it may use to the last; null if it never had one */
-async function runWithDoor(
+/** Runs the replica until it is to end. @returns its socket, which it may use to the last; null if it never had one */
+async function runWithSocket(
   life: Life,
   deployment: Deployment,
-  said: () => Said,
+  reported: () => Said,
 ): Promise<WorkloadSocket | null> {
   const { replica, signal, folder, at } = life;
   const { image, spec, name } = deployment;
   const fence = Number.parseInt(replica.id, 10);
   const asker = { deployment: name, replica: replica.id, image: image ?? spec.image, fence };
-  const door = await opened(life, () => openWorkloadSocket(folder, at, asker));
-  if (door === null) return null;
-  await keepUp(life, deployment, said).catch((error) => {
+  const socket = await opened(life, () => openWorkloadSocket(folder, at, asker));
+  if (socket === null) return null;
+  await keepUp(life, deployment, reported).catch((error) => {
     if (!signal.aborted) throw error;
   });
   // A replica that is not restarted keeps its final state.
   if (!signal.aborted) await new Promise((resolve) => signal.addEventListener("abort", resolve));
-  return door;
+  return socket;
 }
 
-/** Retries until the door is open. @returns null once the replica is to end */
+/** Retries until the socket is open. @returns null once the replica is to end */
 async function opened(
   { signal, say }: Life,
   open: () => Promise<WorkloadSocket>,
@@ -178,14 +178,14 @@ async function opened(
     try {
       return await open();
     } catch (error) {
-      say("exited", { reason: `its door cannot be opened: ${reasonOf(error)}` });
+      say("exited", { reason: `its socket cannot be opened: ${reasonOf(error)}` });
       await pause(pauseMs(failures), undefined, { signal }).catch(() => undefined);
     }
   }
   return null;
 }
 
-async function keepUp(life: Life, deployment: Deployment, said: () => Said): Promise<void> {
+async function keepUp(life: Life, deployment: Deployment, reported: () => Said): Promise<void> {
   const { signal, say } = life;
   // A finished task stays finished, even if its container was lost.
   if (isDone(life.replica, deployment.spec)) return;
@@ -212,13 +212,13 @@ async function keepUp(life: Life, deployment: Deployment, said: () => Said): Pro
     if (performance.now() - beganMs > settledMs) failures = 0;
     await pause(pauseMs(failures), undefined, { signal });
     failures += 1;
-    say("exited", { reason, exitCode, restarts: said().restarts + 1 });
+    say("exited", { reason, exitCode, restarts: reported().restarts + 1 });
   }
 }
 
 /** @param isFirst whether it is this process's first attempt @returns how it ended */
 async function runOnce(life: Life, deployment: Deployment, isFirst: boolean) {
-  const { ground, folder } = life;
+  const { workloadHost, folder } = life;
   let container = await life.find();
   const isOld = isOutdated(life, deployment);
   // A container of an earlier process keeps running, or keeps its result.
@@ -233,9 +233,9 @@ async function runOnce(life: Life, deployment: Deployment, isFirst: boolean) {
   const { id } = container;
   const health = isOld ? null : deployment.spec.health;
   const problem = container.isRunning ? await watch(life, health, container) : null;
-  if (problem !== null) await stopContainer(ground, id, endSeconds);
-  const last = (await logsOf(ground, id, tailLines).catch(() => "")).trim();
-  const ended = await inspectContainer(ground, id);
+  if (problem !== null) await stopContainer(workloadHost, id, endSeconds);
+  const last = (await logsOf(workloadHost, id, tailLines).catch(() => "")).trim();
+  const ended = await inspectContainer(workloadHost, id);
   const how = problem ?? ended?.why ?? "";
   const why = how === "" ? `it ended with ${ended?.exitCode ?? "its container"}` : how;
   const reason = last === "" ? why : `${why}: ${last}`;
@@ -247,20 +247,20 @@ async function begin(
   deployment: Deployment,
   old: Container | null,
 ): Promise<Container | null> {
-  const { ground, place, replica, folder, signal, say, envOf, loginOf, guarded } = life;
+  const { workloadHost, place, replica, folder, signal, say, envOf, loginOf, guarded } = life;
   if (isOutdated(life, deployment)) throw new Error("its deployment has changed meanwhile");
-  expectFree(ground.endpoint, replica.published, life.doors());
-  if (old !== null) await removeContainer(ground, old.id, old.isRunning ? endSeconds : 0);
+  expectFree(workloadHost.endpoint, replica.published, life.addresses());
+  if (old !== null) await removeContainer(workloadHost, old.id, old.isRunning ? endSeconds : 0);
   const { spec: template, image: known } = deployment;
   const image = known ?? template.image;
-  const volumes = await bringImage(ground.engine, image, () => {
+  const volumes = await bringImage(workloadHost.engine, image, () => {
     say("pulling");
     return loginOf(deployment);
   });
   say("starting");
   const env = await envOf(deployment);
   signal.throwIfAborted();
-  const id = await makeContainer(ground, {
+  const id = await makeContainer(workloadHost, {
     place,
     template,
     image,
@@ -271,8 +271,8 @@ async function begin(
   });
   await guarded.mayStart(replica);
   signal.throwIfAborted();
-  await startContainer(ground, id);
-  return inspectContainer(ground, id);
+  await startContainer(workloadHost, id);
+  return inspectContainer(workloadHost, id);
 }
 
 /** Its template is no longer stored: it counts as healthy while it runs, and cannot be created again. */
@@ -281,15 +281,15 @@ const isOutdated = ({ replica }: Life, { generation }: Deployment): boolean =>
 
 /** Retries until nothing is left of the replica. */
 async function clear(
-  { ground, folder, say, find }: Life,
-  door: WorkloadSocket | null,
+  { workloadHost, folder, say, find }: Life,
+  socket: WorkloadSocket | null,
   seconds: () => number,
 ): Promise<void> {
   for (let failures = 0; ; failures += 1) {
     try {
       const container = await find();
-      if (container !== null) await removeContainer(ground, container.id, seconds());
-      await door?.close();
+      if (container !== null) await removeContainer(workloadHost, container.id, seconds());
+      await socket?.close();
       await rm(folder, { recursive: true, force: true });
       return;
     } catch (error) {

@@ -7,18 +7,18 @@ import {
   addressIn,
   type Container,
   endOf,
-  type Ground,
   inspectContainer,
   urlsOf,
+  type WorkloadHost,
 } from "./containers.ts";
 import { checkOf } from "./health.ts";
 
 export type Said = Pick<Replica, "state" | "reason" | "exitCode" | "restarts" | "urls">;
 type Watching = {
-  readonly ground: Ground;
+  readonly workloadHost: WorkloadHost;
   /** Aborted when the replica is to end. */
   readonly signal: AbortSignal;
-  say(state: State, its?: Partial<Said>): void;
+  say(state: State, details?: Partial<Said>): void;
 };
 
 const lookMs = 1_000;
@@ -27,26 +27,27 @@ const restMs = 3_600_000;
 
 /** @param health null: a running container is healthy @returns what was wrong with it; null if it ended by itself */
 export async function watch(
-  { ground, signal, say }: Watching,
+  { workloadHost, signal, say }: Watching,
   health: Health | null,
   container: Container,
 ): Promise<string | null> {
   const { id } = container;
-  const urls = urlsOf(ground, container);
-  const addressOf = (port: number) => addressIn(ground, container, port);
-  const check = health && checkOf(health, { engine: ground.engine, container: id, addressOf });
+  const urls = urlsOf(workloadHost, container);
+  const addressOf = (port: number) => addressIn(workloadHost, container, port);
+  const check =
+    health && checkOf(health, { engine: workloadHost.engine, container: id, addressOf });
   const beganMs = performance.now();
   say("starting", { urls });
   let [waitMs, failures, wasWell] = [lookMs, 0, false];
-  for (let ending = endOf(ground, id); ; waitMs = health?.everyMs ?? restMs) {
+  for (let ending = endOf(workloadHost, id); ; waitMs = health?.everyMs ?? restMs) {
     const hasEnded = await Promise.race([
       ending.then(() => true),
       pause(waitMs, false, { signal }),
     ]);
     if (hasEnded) {
-      if ((await inspectContainer(ground, id))?.isRunning !== true) return null;
+      if ((await inspectContainer(workloadHost, id))?.isRunning !== true) return null;
       // Only the engine was away.
-      ending = endOf(ground, id);
+      ending = endOf(workloadHost, id);
     }
     if (health === null || check === null) {
       // A container that ends at once was never healthy.

@@ -126,12 +126,12 @@ function attend(caller: Socket, answer: Answer): void {
     caller.pause();
     const [, method, path = ""] = /^([A-Z]+) (\/\S*) HTTP\/1/.exec(head) ?? [];
     const url = URL.parse(`http://member${path}`);
-    const asked = () => {
+    const question = () => {
       if (!isWhole) return 431;
       if (method === undefined || url === null) return 400;
       return method === "GET" ? answer(url) : 405;
     };
-    new Promise<object | number>((resolve) => resolve(asked())).then(
+    new Promise<object | number>((resolve) => resolve(question())).then(
       (result) => say(caller, result),
       () => say(caller, 503),
     );

@@ -24,7 +24,10 @@ export function boardOf(workers: readonly Worker[], jobs: readonly Job[]): Board
   const inOrder = workers.toSorted((a, b) => compare(a.address, b.address));
   const merits = meritsOf(inOrder);
   const groups = new Map(
-    [...Map.groupBy(inOrder, ({ group }) => group)].map(([name, its]) => [name, roomOf(its)]),
+    [...Map.groupBy(inOrder, ({ group }) => group)].map(([name, members]) => [
+      name,
+      roomOf(members),
+    ]),
   );
   const hosts = inOrder.map((worker): Host => {
     const own = roomOf([worker]);

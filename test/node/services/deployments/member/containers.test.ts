@@ -5,10 +5,10 @@ import { expect, onTestFinished, test } from "vitest";
 import { templateHash } from "../../../../../node/src/services/deployments/member/container.ts";
 import {
   type Container,
-  type Ground,
   listContainers,
   makeContainer,
   seesFolder,
+  type WorkloadHost,
 } from "../../../../../node/src/services/deployments/member/containers.ts";
 import { EngineError } from "../../../../../node/src/services/deployments/member/engine.ts";
 import { deploymentSpec } from "../../../../../node/src/services/deployments/spec.ts";
@@ -22,7 +22,7 @@ type Asked = { readonly body?: object; readonly query?: { readonly name?: string
  * An engine that keeps the labels and the name of the container that it is asked to make.
  * @param taken a name that is in use
  */
-function groundOfOne(taken?: string): Ground & { nameOf: () => string | undefined } {
+function hostOfOne(taken?: string): WorkloadHost & { nameOf: () => string | undefined } {
   let [labels, name]: [object, string | undefined] = [{}, undefined];
   const json = async (method: string, _path: string, { body, query }: Asked = {}) => {
     if (method === "GET") return [{ Id: "1", ImageID: image, State: "running", Labels: labels }];
@@ -35,26 +35,26 @@ function groundOfOne(taken?: string): Ground & { nameOf: () => string | undefine
     machine: { seen: (folder: string) => folder, publishedAt: [] },
     label: "cluster=0123456789abcdef",
     nameOf: () => name,
-  } as unknown as ReturnType<typeof groundOfOne>;
+  } as unknown as ReturnType<typeof hostOfOne>;
 }
 
 const making = { place: "web/9-0", aloneMsMax: null, volumes: [], env: {}, folder: "/" };
 
 test("a container says by which template it was made", async () => {
-  const ground = groundOfOne();
+  const workloadHost = hostOfOne();
   const template = specOf({ command: ["serve"], replicas: 3 });
-  await makeContainer(ground, { ...making, template, image });
-  const its = (await listContainers(ground)).get("web/9-0");
+  await makeContainer(workloadHost, { ...making, template, image });
+  const its = (await listContainers(workloadHost)).get("web/9-0");
   expect(its?.template).toBe(templateHash(specOf({ command: ["serve"] })));
   expect(its?.template).not.toBe(templateHash(specOf({ command: ["serve", "-v"] })));
 });
 
 test("a container is called after its replica and its member, unless somebody else has that name", async () => {
   const wanted = { ...making, template: specOf({}), image };
-  const ground = groundOfOne();
-  await makeContainer(ground, wanted);
-  expect(ground.nameOf()).toBe("web-9-0-012345");
-  const other = groundOfOne("web-9-0-012345");
+  const workloadHost = hostOfOne();
+  await makeContainer(workloadHost, wanted);
+  expect(workloadHost.nameOf()).toBe("web-9-0-012345");
+  const other = hostOfOne("web-9-0-012345");
   expect(await makeContainer(other, wanted)).toBe("1");
   expect(other.nameOf()).toBeUndefined();
 });
@@ -64,9 +64,9 @@ test("what an engine says of sealed variables is kept back, and its words on oth
     if (path === "/containers/create") throw new EngineError(400, "invalid variable: =opensesame");
     return [];
   };
-  const ground = { ...groundOfOne(), engine: { json } } as unknown as Ground;
+  const workloadHost = { ...hostOfOne(), engine: { json } } as unknown as WorkloadHost;
   const make = (its: object) =>
-    makeContainer(ground, { ...making, template: specOf(its), image }).catch(
+    makeContainer(workloadHost, { ...making, template: specOf(its), image }).catch(
       ({ message }) => message,
     );
   expect(await make({})).toBe("invalid variable: =opensesame");

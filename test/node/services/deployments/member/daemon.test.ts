@@ -1,12 +1,14 @@
 import { expect, test } from "vitest";
 import { deployments } from "../../../../../node/src/services/deployments/index.ts";
-import type { Ground } from "../../../../../node/src/services/deployments/member/containers.ts";
+import type { WorkloadHost } from "../../../../../node/src/services/deployments/member/containers.ts";
 import { createResolver } from "../../../../../node/src/services/deployments/member/daemon.ts";
 import { deploymentSpec } from "../../../../../node/src/services/deployments/spec.ts";
 import { inMemory } from "../../../../../node/src/testing/inMemory.ts";
 
 const digest = `sha256:${"4f".repeat(32)}`;
-const ground = { engine: { json: async () => ({ Descriptor: { digest } }) } } as unknown as Ground;
+const workloadHost = {
+  engine: { json: async () => ({ Descriptor: { digest } }) },
+} as unknown as WorkloadHost;
 
 const made = (generation: number) => {
   const spec = deploymentSpec.parse({ image: "web:1" });
@@ -19,7 +21,7 @@ test("what a tag stands for is looked up at once for a deployment that was remov
   const images = createResolver(at(deployments, cluster.members[0] ?? "", async () => null));
   for (const generation of [1, 2]) {
     const its = made(generation);
-    images.look(ground, its);
+    images.look(workloadHost, its);
     await expect
       .poll(() => images.found({ deployments: its, waiting: new Map() }))
       .toEqual({ web: { generation, image: `web@${digest}`, reason: null } });

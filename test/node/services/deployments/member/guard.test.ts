@@ -11,7 +11,7 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { aloneLabel } from "../../../../../node/src/services/deployments/member/containers.ts";
 import {
-  door,
+  guardSocket,
   nowMs,
   program,
   role,
@@ -69,7 +69,7 @@ test("it says so where the engine's list is too long for it", async () => {
   const { folder } = await guardOn([containerOf("2-0", { [aloneLabel]: "5000" }, 17)]);
   const answer = () =>
     new Promise((resolve) => {
-      const asked = connect(join(folder, door), () => asked.write("0"));
+      const asked = connect(join(folder, guardSocket), () => asked.write("0"));
       asked.on("data", (said) => resolve(String(said)));
       asked.on("error", resolve);
     });

@@ -3,9 +3,13 @@ import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import type { Ground } from "../../../../../node/src/services/deployments/member/containers.ts";
+import type { WorkloadHost } from "../../../../../node/src/services/deployments/member/containers.ts";
 import { EngineError } from "../../../../../node/src/services/deployments/member/engine.ts";
-import { door, nowMs, role } from "../../../../../node/src/services/deployments/member/guard.ts";
+import {
+  guardSocket,
+  nowMs,
+  role,
+} from "../../../../../node/src/services/deployments/member/guard.ts";
 import { createGuarded } from "../../../../../node/src/services/deployments/member/guarded.ts";
 
 test("the first guard of a machine leaves its image for all that follow", async () => {
@@ -25,12 +29,12 @@ test("the first guard of a machine leaves its image for all that follow", async 
       json: async (_method: string, path: string) => answers(path),
       async bytes(_method: string, path: string) {
         if (path === "/images/create") images += 1;
-        if (path === "/containers/1/start") guard.listen(join(folder, door));
+        if (path === "/containers/1/start") guard.listen(join(folder, guardSocket));
       },
     };
     const machine = { own: null, seen: (path: string) => path };
-    const ground = { engine, machine, label: "a=b" } as unknown as Ground;
-    await createGuarded({ socket: "/engine.sock", folder, heardAtMs: nowMs }).tell(ground);
+    const workloadHost = { engine, machine, label: "a=b" } as unknown as WorkloadHost;
+    await createGuarded({ socket: "/engine.sock", folder, heardAtMs: nowMs }).tell(workloadHost);
     expect(guard.listening).toBe(true);
   }
   expect(images).toBe(1);

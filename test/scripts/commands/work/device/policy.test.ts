@@ -6,9 +6,9 @@ import {
   calmMs,
   fateOfJobs,
   type Policy,
-  patienceMs,
   type Readings,
   type State,
+  suspendMsMax,
 } from "../../../../../scripts/commands/work/device/policy.ts";
 
 const policy: Policy = { busyMax: 0.25, batteryMin: null, celsiusMax: 80, hours: null };
@@ -69,7 +69,7 @@ test("whatever is read: it is free only after a calm minute, and gives back what
         expect(state.isFree && nowMs - busyMs < calmMs).toBe(false);
         const fate = fateOfJobs(state, nowMs);
         expect(fate === "run").toBe(state.isFree);
-        if (nowMs - restedMs >= patienceMs + 20_000) expect(fate).toBe("giveBack");
+        if (nowMs - restedMs >= suspendMsMax + 20_000) expect(fate).toBe("giveBack");
       }
     }),
   );

@@ -15,7 +15,7 @@ const probe = `
   require("node:net").connect(port, hostname, () => process.exit(0)).on("error", () => process.exit(1));
 `;
 
-export type RpcDoor = {
+export type RpcRoute = {
   /** `null` if containers cannot reach it. */
   readonly endpoints: Endpoints | null;
   /** Why they cannot, for people. */
@@ -26,7 +26,7 @@ export type RpcDoor = {
  * @param chainUrl the chain's URL on the host
  * @param image any with Node.js, to test the connection from
  */
-export async function openRpcDoor(chainUrl: string, image: string): Promise<RpcDoor> {
+export async function openRpcRoute(chainUrl: string, image: string): Promise<RpcRoute> {
   const gateway = await gatewayOf(bridge);
   if (gateway === null) return without("docker's bridge has no address on this machine");
   try {
@@ -39,7 +39,7 @@ export async function openRpcDoor(chainUrl: string, image: string): Promise<RpcD
   }
 }
 
-function without(lacking: string): RpcDoor {
+function without(lacking: string): RpcRoute {
   return { endpoints: null, lacking };
 }
 

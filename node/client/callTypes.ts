@@ -32,7 +32,7 @@ export type RowOf<Call> = PartOf<Call, "row">;
 
 type PartOf<Call, Name extends string> = unknown extends Call
   ? unknown
-  : Call extends { readonly [Its in Name]: infer Value }
+  : Call extends { readonly [Key in Name]: infer Value }
     ? Json<Value>
     : never;
 
@@ -60,8 +60,8 @@ type Part<Name extends string, Given, Least = undefined> = [Given] extends [unde
   : [keyof Given, Least] extends [never, object]
     ? unknown
     : [Least] extends [Given]
-      ? { readonly [Its in Name]?: Given }
-      : { readonly [Its in Name]: Given };
+      ? { readonly [Key in Name]?: Given }
+      : { readonly [Key in Name]: Given };
 
 /** A URL's query is text. Where a schema converts it to a number, a number may be given directly. */
 type Texts<Query> = Query extends object

@@ -7,7 +7,7 @@ import { memberOf } from "../../consensus/state/roster.ts";
 import type { Count, RecoverVoter } from "../ports.ts";
 import { statementOf } from "./statements.ts";
 
-export type VoteDoorOptions = {
+export type VoteCheckOptions = {
   readonly recoverVoter: RecoverVoter;
   readonly view: () => ContractView | null;
   readonly refreshView: () => void;
@@ -19,13 +19,13 @@ export type VoteDoorOptions = {
  * Accepts only votes of the mandate that this node sees. Later ones will be repeated, and for earlier ones
  * the leader is no longer known.
  */
-export function createVoteDoor({
+export function createVoteCheck({
   recoverVoter,
   view,
   refreshView,
   deliver,
   count,
-}: VoteDoorOptions) {
+}: VoteCheckOptions) {
   return async (from: Boot, vote: NoConfidence | Removal): Promise<void> => {
     const known = view();
     const about = vote.kind === "removal" ? vote.member : vote.successor;
