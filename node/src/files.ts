@@ -1,6 +1,8 @@
 /** The files that the configuration names, read before anything is started. */
+
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
+import { createSecureContext } from "node:tls";
 import type { ClientTls, FilePaths } from "./config/config.ts";
 import type { ServerTls } from "./http/tls.ts";
 import type { Log } from "./runtime/ports.ts";
@@ -9,6 +11,7 @@ import { readWalletSecret } from "./tee/own/walletSecret.ts";
 import type { Certificate } from "./tee/quote/certificates.ts";
 import { readRoot } from "./tee/quote/chainOfTrust.ts";
 import { intelRoot } from "./tee/quote/intelRoot.ts";
+import { pemIn } from "./textFile.ts";
 
 export type Files = {
   readonly attestationRoot: Certificate;
@@ -66,11 +69,13 @@ export function readFiles(paths: FilePaths, log: Log): FilesRead {
 function readCertificate(tls: ClientTls, reading: Reading): ServerTls | null | undefined {
   if (tls.kind !== "files") return null;
   const certificate = reading("TLS_CERT", tls.certificate, (file) => {
-    const pem = readFileSync(file);
-    return { pem: pem.toString("latin1"), parsed: new X509Certificate(pem) };
+    const pem = pemIn(readFileSync(file));
+    // The whole chain is checked, as the server will use it.
+    createSecureContext({ cert: pem });
+    return { pem, parsed: new X509Certificate(pem) };
   });
   const privateKey = reading("TLS_KEY", tls.key, (file) => {
-    const key = createPrivateKey(readFileSync(file));
+    const key = createPrivateKey(pemIn(readFileSync(file)));
     if (certificate?.parsed.checkPrivateKey(key) !== false) return key;
     throw new Error(`it is not the key of the certificate in ${tls.certificate}`);
   });

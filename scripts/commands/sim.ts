@@ -1,4 +1,5 @@
 /** `sim`: explores the deterministic simulation, or replays one seed or schedule of it. */
+
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { type Command, InvalidArgumentError } from "commander";
 import { createExplorers } from "../../test/simulation/explorer/explorers.ts";
@@ -18,6 +19,7 @@ import { processCount } from "../../test/simulation/workers/apart.ts";
 import { runSeeds } from "../../test/simulation/workers/crew.ts";
 import { describeTotals } from "../../test/simulation/workers/totals.ts";
 import { exitCodes, newCommand, type Result } from "../lib/command.ts";
+import { readGivenText } from "../lib/givenFile.ts";
 import { say } from "../lib/terminal.ts";
 
 type Options = {
@@ -140,7 +142,7 @@ async function exhaust(from: string | true, { seconds }: Options): Promise<Resul
 }
 
 function play(text: string): Result {
-  const schedule: Schedule = readSchedule(existsSync(text) ? readFileSync(text, "utf8") : text);
+  const schedule: Schedule = readSchedule(existsSync(text) ? readGivenText(text) : text);
   const lines = replaySchedule(schedule);
   const isBroken = lines.at(-1)?.startsWith("=>") === true;
   return { exitCode: exitCodeFor(isBroken), document: { isBroken, lines }, text: lines.join("\n") };

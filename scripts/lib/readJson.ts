@@ -1,5 +1,8 @@
 /** Reads JSON files and messages that somebody else may have written. */
+
 import type { z } from "zod";
+import { jsonOf } from "../../node/src/textFile.ts";
+import { reasonOf } from "./failure.ts";
 
 export type Reading<Value> =
   | { readonly ok: true; readonly value: Value }
@@ -11,9 +14,9 @@ const issuesTold = 3;
 export function readJson<Value>(text: string, schema: z.ZodType<Value>): Reading<Value> {
   let content: unknown;
   try {
-    content = JSON.parse(text);
-  } catch {
-    return { ok: false, problem: text.trim() === "" ? "it is empty" : "it is not JSON" };
+    content = jsonOf(text);
+  } catch (error) {
+    return { ok: false, problem: reasonOf(error) };
   }
   const parsed = schema.safeParse(content);
   if (parsed.success) return { ok: true, value: parsed.data };

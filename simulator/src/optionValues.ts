@@ -1,7 +1,9 @@
 /** Parsers for the values of options. For a bad value, the error says what was expected. */
+
 import { readFileSync } from "node:fs";
 import { hexToBytes } from "@noble/hashes/utils";
 import { InvalidArgumentError } from "commander";
+import { textOf } from "../../node/src/textFile.ts";
 import { type AgentVersion, parseAgentVersion } from "./agentVersion.ts";
 import { parseCompose } from "./app.ts";
 import {
@@ -95,9 +97,7 @@ export function readCompose(path: string): Uint8Array {
 }
 
 export function readBootLog(path: string): readonly MeasuredEvent[] {
-  return fileContent(path, "the events of registers 0 to 2", (raw) =>
-    parseBootLog(raw.toString("utf8")),
-  );
+  return fileContent(path, "the events of registers 0 to 2", (raw) => parseBootLog(textOf(raw)));
 }
 
 function fileContent<Content>(

@@ -100,7 +100,7 @@ test("all files that cannot be used are told at once, each with its variable and
     tls: { kind: "files", certificate: none, key: none },
   });
   expect(problems).toEqual([
-    expect.stringContaining(`ATTESTATION_ROOT: ${other} cannot be used: has a certificate that`),
+    expect.stringContaining(`ATTESTATION_ROOT: ${other} cannot be used: it has no line`),
     expect.stringMatching(/^OS_MEASUREMENTS: .*none cannot be used: .*ENOENT/),
     expect.stringMatching(/^WALLET_SECRET: .* cannot be used: expected 64 lower-case hex digits/),
     expect.stringMatching(/^TLS_CERT: .*none cannot be used: ENOENT/),

@@ -18,7 +18,7 @@ const rows: Rows = [
   ["commands"],
   ["store"],
   ["consensus"],
-  ["errors", "folder"],
+  ["errors", "folder", "textFile"],
 ];
 /** `build` is for people who change the project. The last row is everything outside the scripts. */
 const scriptRows: Rows = [

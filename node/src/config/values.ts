@@ -1,6 +1,8 @@
 /** Reads the value of one variable, or reports what was expected and what was found. */
+
 import { X509Certificate } from "node:crypto";
 import { z } from "zod";
+import { pemIn } from "../textFile.ts";
 
 /** @param read returns undefined for an unexpected value */
 export function text<Value>(expected: string, read: (value: string) => Value | undefined) {
@@ -119,10 +121,10 @@ export function readAuthority(value: string): string | undefined {
 
 /** @returns PEM. A line in a settings file cannot contain line breaks, so the value may also be base64 alone. */
 export function readCertificate(value: string): string | undefined {
-  const [, inner = value] =
-    /^\s*-+BEGIN CERTIFICATE-+([^-]*)-+END CERTIFICATE-+\s*$/.exec(value) ?? [];
   try {
-    return new X509Certificate(Buffer.from(inner, "base64")).toString();
+    const pem = pemIn(Buffer.from(value, value.includes("-BEGIN ") ? "utf8" : "base64"));
+    // Several blocks are refused, since only the first would be used.
+    return pem === new X509Certificate(pem).toString() ? pem : undefined;
   } catch {
     return undefined;
   }

@@ -6,8 +6,10 @@
  * Each value is 48 bytes of hex. `rtmr0` may be left out: it covers the virtual machine's shape
  * (processors, memory, devices) as well, and so differs between machines that run one image.
  */
+
 import { readFileSync } from "node:fs";
 import { z } from "zod";
+import { jsonOf, textOf } from "../textFile.ts";
 
 export type OsMeasurements = {
   readonly name: string;
@@ -38,9 +40,9 @@ const schema = z
 export function readOsMeasurements(file: string): readonly OsMeasurements[] {
   let value: unknown;
   try {
-    value = JSON.parse(readFileSync(file, "utf8"));
+    value = jsonOf(textOf(readFileSync(file)));
   } catch (error) {
-    throw new Error(`the OS measurements cannot be read from ${file}: ${String(error)}`);
+    throw new Error(`the OS measurements cannot be read from ${file}: ${(error as Error).message}`);
   }
   const read = schema.safeParse(value);
   if (read.success) return read.data;

@@ -1,7 +1,8 @@
 /** The certificate that `connect` shows to members, and its key, from files that are renewed meanwhile. */
+
 import { X509Certificate } from "node:crypto";
-import { readFileSync } from "node:fs";
 import { createSecureContext, type SecureContext } from "node:tls";
+import { readPem } from "../../../node/src/textFile.ts";
 import { UsageError } from "../../lib/command.ts";
 import { reasonOf } from "../../lib/failure.ts";
 import { complain } from "../../lib/terminal.ts";
@@ -39,7 +40,7 @@ export function identityIn(files: IdentityFiles): () => Identity {
 }
 
 function read(files: IdentityFiles): Identity {
-  const [cert, key] = [readFileSync(files.cert), readFileSync(files.key)];
+  const [cert, key] = [readPem(files.cert), readPem(files.key)];
   const endsMs = Date.parse(new X509Certificate(cert).validTo);
   return { secureContext: createSecureContext({ cert, key }), endsMs };
 }

@@ -2,10 +2,12 @@
  * `deployment.json`: a user's decisions about one deployment, which no chain has. It is in a folder
  * that the user keeps, and holds no secret. All else is read from the chain each time.
  */
-import { readFile, rename, writeFile } from "node:fs/promises";
+
+import { rename, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { z } from "zod";
 import { makeFolder } from "../../../node/src/folder.ts";
+import { readTextIfThere } from "../../../node/src/textFile.ts";
 import { readJson } from "../../lib/readJson.ts";
 
 export const address = z.templateLiteral(["0x", z.string().regex(/^[0-9a-f]{40}$/)]);
@@ -76,10 +78,7 @@ export function memberName(
 /** @returns null if there is none. @throws Error if it cannot be read */
 export async function readDeployment(folder: string): Promise<Deployment | null> {
   const path = join(folder, fileNames.deployment);
-  const text = await readFile(path, "utf8").catch((error: NodeJS.ErrnoException) => {
-    if (error.code === "ENOENT") return null;
-    throw error;
-  });
+  const text = readTextIfThere(path);
   if (text === null) return null;
   const read = readJson(text, schema);
   if (read.ok) return read.value;

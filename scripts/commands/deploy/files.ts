@@ -1,8 +1,10 @@
 /** The files that start members, in the deployment's folder: one app-compose.json, and an environment for each. */
-import { readFile, writeFile } from "node:fs/promises";
+
+import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { z } from "zod";
 import { makeFolder } from "../../../node/src/folder.ts";
+import { readEnvironmentText } from "../../../node/src/textFile.ts";
 import { appComposeOf } from "../release/appCompose.ts";
 import { composeHashOf, parseAppCompose } from "../release/composeHash.ts";
 import { readTemplate } from "../release/records.ts";
@@ -39,7 +41,7 @@ export async function writeFiles(
   const [former, values] = [before?.gateway ?? null, valuesWith(deployment.gateway)];
   for (const name of Object.keys(deployment.members)) {
     const path = join(folder, `${name}.env`);
-    const there = await readFile(path, "utf8").catch(() => null);
+    const there = readEnvironmentText(path);
     const lines = there === null ? emptyEnvironment(text) : there;
     await writeFile(path, filled(lines, values, former), { mode: 0o600 });
   }
@@ -50,7 +52,7 @@ export async function readEnvironment(
   folder: string,
   name: string,
 ): Promise<Readonly<Record<string, string>>> {
-  const text = await readFile(join(folder, `${name}.env`), "utf8").catch(() => "");
+  const text = readEnvironmentText(join(folder, `${name}.env`)) ?? "";
   const pairs = [...text.matchAll(/^(\w+)=(.*)$/gm)];
   return Object.fromEntries(pairs.map(([, key = "", value = ""]) => [key, value.trim()]));
 }

@@ -1,5 +1,5 @@
 /** The wanted deployment, from the command line, a file, or both. */
-import { readFile } from "node:fs/promises";
+
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { z } from "zod";
 import type { deploymentSpec } from "../../../node/src/services/deployments/spec.ts";
@@ -7,7 +7,7 @@ import { nameFor } from "../../../node/src/services/deployments/views.ts";
 import type { Env } from "../../../node/src/services/sealedEnv.ts";
 import { cores, variable } from "../../lib/arguments.ts";
 import { UsageError } from "../../lib/command.ts";
-import { reasonOf } from "../../lib/failure.ts";
+import { readGivenText } from "../../lib/givenFile.ts";
 import { readJson } from "../../lib/readJson.ts";
 import { wholeNumber } from "../../lib/wholeNumber.ts";
 
@@ -78,7 +78,7 @@ export async function wantedOf(image: string | undefined, given: Given): Promise
   const { file, name, secret = {}, cpu, memory, port, capability, ...rest } = given;
   const { replicas, env, health, egress, writable, command, registryAuth } = rest;
   const { atMostOnce, restart } = rest;
-  const before = file === undefined ? {} : await specIn(file);
+  const before = file === undefined ? {} : specIn(file);
   const flags = {
     ...before,
     ...withoutUndefined({ image, name, replicas, env, health, egress, writable, command }),
@@ -108,11 +108,8 @@ const anySpec = z.looseObject({
   policy: inner,
 });
 
-async function specIn(file: string): Promise<z.output<typeof anySpec>> {
-  const text = await readFile(file, "utf8").catch((error: unknown) => {
-    throw new UsageError(`--file ${reasonOf(error)}`);
-  });
-  const read = readJson(text, anySpec);
+function specIn(file: string): z.output<typeof anySpec> {
+  const read = readJson(readGivenText(file, "--file"), anySpec);
   if (read.ok) return read.value;
   throw new UsageError(`--file ${file}: ${read.problem}`);
 }

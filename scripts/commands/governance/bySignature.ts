@@ -1,5 +1,5 @@
 /** Signatures instead of transactions: a ballot for anybody to submit, and a permit for the tokens that are staked. */
-import { readFile } from "node:fs/promises";
+
 import * as AbiFunction from "ox/AbiFunction";
 import * as Hex from "ox/Hex";
 import * as Signature from "ox/Signature";
@@ -14,6 +14,7 @@ import { ballotToSign, domainFields } from "../../../node/src/services/governanc
 import { whole } from "../../../node/src/services/governance/toSign.ts";
 import { signerOf } from "../../../node/src/services/signed.ts";
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
+import { readGivenText } from "../../lib/givenFile.ts";
 import { readJson } from "../../lib/readJson.ts";
 import { complain } from "../../lib/terminal.ts";
 import { hexAnswer } from "../../testbed/chain/outbox.ts";
@@ -79,7 +80,7 @@ export async function casting(
   file: string,
   at: Governed,
 ): Promise<{ readonly id: bigint; readonly step: Step }> {
-  const read = readJson(await readFile(file, "utf8"), ballot);
+  const read = readJson(readGivenText(file), ballot);
   if (!read.ok) {
     throw new UsageError(
       `${file}: ${read.problem}; expected a ballot of \`governance vote --sign\``,

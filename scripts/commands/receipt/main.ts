@@ -1,9 +1,11 @@
 /** Checks a receipt: reads it and the roster, takes the steps, prints what came of them. */
-import { readFile } from "node:fs/promises";
-import { text } from "node:stream/consumers";
+
+import { buffer } from "node:stream/consumers";
 import { type Endpoint, rpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { textOf } from "../../../node/src/textFile.ts";
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
 import { reasonOf } from "../../lib/failure.ts";
+import { readGivenText } from "../../lib/givenFile.ts";
 import { recordOfRunning } from "../../testbed/cluster/control/client.ts";
 import { layoutOf } from "../../testbed/cluster/layout.ts";
 import { rpcUrlOf } from "../../testbed/cluster/node.ts";
@@ -31,8 +33,7 @@ export async function main(args: readonly string[]): Promise<Result> {
 }
 
 async function readReceipt(file: string): Promise<string> {
-  if (file === "-") return text(process.stdin);
-  return usable(readFile(file, "utf8"));
+  return file === "-" ? usable(buffer(process.stdin).then(textOf)) : readGivenText(file);
 }
 
 async function rosterFor(options: ReceiptOptions): Promise<SavedRoster> {

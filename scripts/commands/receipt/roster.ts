@@ -2,7 +2,8 @@
  * The contract's roster, which receipts are checked against. It is read from the chain, or from a
  * file that an earlier run saved.
  */
-import { readFile, writeFile } from "node:fs/promises";
+
+import { writeFile } from "node:fs/promises";
 import * as AbiFunction from "ox/AbiFunction";
 import { z } from "zod";
 import { membershipAbi } from "../../../node/src/chain/abi/membership.abi.ts";
@@ -14,6 +15,7 @@ import {
   hexText,
 } from "../../../node/src/chain/endpoints/rpc.ts";
 import { noHash } from "../../../node/src/consensus/state/ids.ts";
+import { readText } from "../../../node/src/textFile.ts";
 import { readJson } from "../../lib/readJson.ts";
 
 const address = z.templateLiteral(["0x", z.string().regex(/^[0-9a-f]{40}$/)]);
@@ -113,7 +115,7 @@ export function rosterOf({
 
 /** @throws Error that says what in the file differs from the format of `writeRoster` */
 export async function loadRoster(path: string): Promise<SavedRoster> {
-  const text = await readFile(path, "utf8");
+  const text = readText(path);
   const read = readJson(text, rosterSchema);
   if (read.ok) return read.value;
   if (readJson(text, firstReleaseSchema).ok) {

@@ -6,8 +6,10 @@
  *
  * @see dstack: `sha256(tcb_info.app_compose) == compose_hash`
  */
+
 import { createHash } from "node:crypto";
 import { leftToHost, wronglyLeftToHost } from "../../../node/src/config/leftToHost.ts";
+import { linesOf } from "../../../node/src/textFile.ts";
 
 /** @returns 64 hex digits, without 0x, as dstack spells it */
 export function composeHashOf(file: Uint8Array): string {
@@ -31,7 +33,7 @@ export function openEndsOf(file: Uint8Array): readonly string[] {
   if (typeof compose !== "string") {
     return ["it has no docker_compose_file: expected one, nothing else was looked at"];
   }
-  const lines = compose.split("\n").map(withoutComment);
+  const lines = linesOf(compose).map(withoutComment);
   const openEnds = lines.flatMap((line, index) => [
     ...valuesOf("build", line).map(
       () => `line ${index + 1} builds an image: expected image: name@sha256:…, made beforehand`,

@@ -1,7 +1,9 @@
 /** `compose/releases.json`: the image of each released commit. Releases are only ever added. */
+
 import { readFile, rename, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { z } from "zod";
+import { readTextIfThere } from "../../../node/src/textFile.ts";
 import { readJson } from "../../lib/readJson.ts";
 import { composeHashOf } from "./composeHash.ts";
 
@@ -43,10 +45,7 @@ export class RecordError extends Error {
  * @throws RecordError if the file is not of this format
  */
 export async function readReleases(file: string): Promise<readonly Release[]> {
-  const text = await readFile(file, "utf8").catch((error: NodeJS.ErrnoException) => {
-    if (error.code === "ENOENT") return "[]";
-    throw error;
-  });
+  const text = readTextIfThere(file) ?? "[]";
   const read = readJson(text, releasesSchema);
   if (read.ok) return read.value;
   throw new RecordError(`${file} is no record of releases: ${read.problem}`);

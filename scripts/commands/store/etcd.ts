@@ -1,10 +1,11 @@
 /** Sends requests to a node, or to any etcd, over its JSON API. */
+
 import { hash } from "node:crypto";
-import { readFileSync } from "node:fs";
 import { Agent, request } from "node:http";
 import { request as requestSecure, Agent as SecureAgent } from "node:https";
 import { type ConnectionOptions, connect } from "node:tls";
 import { answerTo, bodyOf } from "../../../node/src/runtime/calls/answerTo.ts";
+import { readPem } from "../../../node/src/textFile.ts";
 import { reasonOf } from "../../lib/failure.ts";
 
 export type Access = {
@@ -107,7 +108,7 @@ function readAnswer(url: string, status: number, text: string): Readonly<Record<
 /** Sends nothing before the other side has proved the right key. */
 function secureAgent({ pin, cacert, cert, key }: Access): SecureAgent {
   const files = Object.entries({ ca: cacert, cert, key }).flatMap(([name, file]) =>
-    file === undefined ? [] : [[name, readFileSync(file)]],
+    file === undefined ? [] : [[name, readPem(file)]],
   );
   const agent = new SecureAgent({ keepAlive: true, ...Object.fromEntries(files) });
   if (pin === null) return agent;

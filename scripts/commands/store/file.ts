@@ -2,10 +2,11 @@
  * Keys in a file: JSON, one a line. The first line names the format, and the last has the number of keys, which shows
  * whether the file is complete.
  */
+
 import { once } from "node:events";
 import { createReadStream, createWriteStream } from "node:fs";
 import { rm } from "node:fs/promises";
-import { createInterface } from "node:readline";
+import { linesIn } from "../../../node/src/textFile.ts";
 import { UsageError } from "../../lib/command.ts";
 import { reasonOf } from "../../lib/failure.ts";
 
@@ -62,16 +63,15 @@ export async function writeSaved(
 export async function readSaved(file: string): Promise<readonly Saved[]> {
   const input = file === "-" ? process.stdin : createReadStream(file);
   const lines: Partial<Saved & { format: string; keys: number }>[] = [];
-  // A reader of lines does not report a missing file.
   if (file !== "-") {
     await once(input, "open").catch((error: unknown) => {
       throw new UsageError(reasonOf(error));
     });
   }
   try {
-    for await (const line of createInterface({ input })) lines.push(JSON.parse(line));
+    for await (const { text, number } of linesIn(input)) lines.push(lineOf(text, number));
   } catch (error) {
-    throw new UsageError(`${file}: expected JSON on each line: ${reasonOf(error)}`);
+    throw new UsageError(`${file}: ${reasonOf(error)}`);
   }
   const [first, last] = [lines.shift(), lines.pop()];
   if (first?.format !== format) {
@@ -81,4 +81,12 @@ export async function readSaved(file: string): Promise<readonly Saved[]> {
     throw new UsageError(`${file} is not whole: expected its last line to count its keys`);
   }
   return lines as readonly Saved[];
+}
+
+function lineOf(text: string, number: number): object {
+  try {
+    return Object(JSON.parse(text));
+  } catch {
+    throw new Error(`expected JSON on each line, which line ${number} is not`);
+  }
 }

@@ -1,6 +1,7 @@
 /** The wallet of a cluster's member, for a worker that runs beside it. */
-import { readFile } from "node:fs/promises";
+
 import type { Signer } from "../../../node/src/services/signed.ts";
+import { readText } from "../../../node/src/textFile.ts";
 import { UsageError } from "../../lib/command.ts";
 import { reasonOf } from "../../lib/failure.ts";
 import { enclaveAt } from "../../testbed/chain/candidates.ts";
@@ -10,7 +11,7 @@ const timeoutMs = 10_000;
 /** @param secretFile the node's WALLET_SECRET; undefined: it has none @throws UsageError */
 export async function memberAt(endpoint: string, secretFile: string | undefined): Promise<Signer> {
   try {
-    const walletSecret = secretFile === undefined ? null : await secretIn(secretFile);
+    const walletSecret = secretFile === undefined ? null : secretIn(secretFile);
     return (await enclaveAt({ endpoint, timeoutMs, walletSecret })).wallet;
   } catch (error) {
     throw new UsageError(`--agent ${endpoint}: ${reasonOf(error)}`);
@@ -18,8 +19,8 @@ export async function memberAt(endpoint: string, secretFile: string | undefined)
 }
 
 /** A worker makes no new secret if the file is missing: that would be another wallet's. */
-async function secretIn(file: string): Promise<string> {
-  const text = (await readFile(file, "utf8")).trimEnd();
+function secretIn(file: string): string {
+  const text = readText(file).trim();
   if (/^[0-9a-f]{64}$/.test(text)) return text;
   throw new Error(`expected 64 lower-case hex digits in ${file}`);
 }

@@ -2,8 +2,10 @@
  * The operating system image below the app: the measurements of its firmware, kernel and disk in
  * MRTD and registers 0 to 2, and the hash by which dstack and contracts know it.
  */
+
 import { sha256, sha384 } from "@noble/hashes/sha2";
 import { bytesToHex, concatBytes, hexToBytes, utf8ToBytes } from "@noble/hashes/utils";
+import { jsonOf } from "../../../node/src/textFile.ts";
 import type { MeasuredEvent, RegisterIndex } from "./register.ts";
 
 export type OsImage = {
@@ -68,7 +70,7 @@ export function vmConfig(image: OsImage): string {
  * @throws Error that names the entry, and what was expected
  */
 export function parseBootLog(json: string): readonly MeasuredEvent[] {
-  const value: unknown = JSON.parse(json);
+  const value = jsonOf(json);
   if (!Array.isArray(value)) throw new Error("expected an array of events");
   return value.map(parseEntry);
 }

@@ -7,6 +7,7 @@
  * Safety assumes: the file is on the instance's encrypted disk, and nobody else reads it.
  * Liveness assumes: the disk lasts. Without the file the instance has another wallet.
  */
+
 import { randomBytes } from "node:crypto";
 import {
   closeSync,
@@ -20,8 +21,14 @@ import {
 } from "node:fs";
 import { dirname } from "node:path";
 import type { Log } from "../../runtime/ports.ts";
+import { textOf } from "../../textFile.ts";
 
-const content = /^[0-9a-f]{64}\n$/;
+/** @param bytes the file's content, which a person may have brought back from a backup @throws Error */
+function walletSecretOf(bytes: Uint8Array): string {
+  const secret = textOf(bytes).trim();
+  if (!/^[0-9a-f]{64}$/.test(secret)) throw new Error("expected 64 lower-case hex digits");
+  return secret;
+}
 
 /**
  * Reads the secret, or creates it if there is no file. When this returns, the file is durable.
@@ -35,11 +42,10 @@ export function readWalletSecret(file: string, log: Log): string {
     if (!existsSync(file) && draw(file)) {
       log.info({ file }, "there was no wallet secret: one was drawn, and the wallet is a new one");
     }
-    const text = readFileSync(file, "utf8");
-    if (!content.test(text)) throw new Error("expected 64 lower-case hex digits and a line feed");
+    const secret = walletSecretOf(readFileSync(file));
     // Needed also when another process has only just created the file.
     syncFolder(dirname(file));
-    return text.trimEnd();
+    return secret;
   } catch (error) {
     const reason = error instanceof Error ? error.message : String(error);
     const remedy =

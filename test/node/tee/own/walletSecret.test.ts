@@ -76,14 +76,13 @@ test("the secret is for its owner's eyes, and told to no log", () => {
 test.each([
   ["nothing", ""],
   ["half of it", "0a".repeat(16)],
-  ["no line feed", "0a".repeat(32)],
-  ["a second line", `${"0a".repeat(32)}\n\n`],
+  ["a second one", `${"0a".repeat(32)}\n`.repeat(2)],
   ["other characters", `${"0A".repeat(32)}\n`],
 ])("a file with %s stops the start and stays as it is", async (_, content) => {
   const file = join(temporaryDirectory(), "wallet");
   writeFileSync(file, content);
   await expect(boot(file)).rejects.toThrow(
-    "expected 64 lower-case hex digits and a line feed; bring back the file as it was",
+    "expected 64 lower-case hex digits; bring back the file as it was",
   );
   expect(readFileSync(file, "utf8")).toBe(content);
 });

@@ -84,7 +84,10 @@ test("a receipt neither draws on the terminal nor adds a verdict of its own", as
 
 test.each([
   ["", "expected a receipt, as GET /receipts/{index} answers it: it is empty"],
-  ["<html>", "expected a receipt, as GET /receipts/{index} answers it: it is not JSON"],
+  [
+    "<html>",
+    "expected a receipt, as GET /receipts/{index} answers it: it is not JSON: unexpected `<` at line 1, column 1",
+  ],
   [
     '{"title":"a","code":"receipt.notYet","detail":"try again","outcome":"definite"}',
     "this is the node's error receipt.notYet, not a receipt: try again",

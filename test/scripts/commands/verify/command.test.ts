@@ -53,7 +53,7 @@ test.each<readonly [args: () => readonly string[], complaint: RegExp]>([
   [() => [contract, "--root", join(directory, "none")], /none: there is no such file/],
   [
     () => [contract, "--root", join(directory, "text")],
-    /\/text is no root certificate, PEM or DER: it has a certificate that cannot be used/,
+    /\/text is no root certificate, PEM or DER: it has no line "-----BEGIN/,
   ],
   [
     () => [contract, "--measurements", "package.json"],

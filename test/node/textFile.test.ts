@@ -1,0 +1,102 @@
+import { X509Certificate } from "node:crypto";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { readCertificate } from "../../node/src/config/values.ts";
+import { readRoot } from "../../node/src/tee/quote/chainOfTrust.ts";
+import { intelRoot } from "../../node/src/tee/quote/intelRoot.ts";
+import {
+  jsonOf,
+  linesIn,
+  pemIn,
+  readEnvironmentText,
+  readText,
+  readTextIfThere,
+} from "../../node/src/textFile.ts";
+import { temporaryDirectory } from "./tee/support.ts";
+
+function fileWith(content: string | Uint8Array): string {
+  const file = join(temporaryDirectory(), "brought");
+  writeFileSync(file, content);
+  return file;
+}
+
+const utf16 = (text: string): Buffer => Buffer.from(`\ufeff${text}`, "utf16le");
+const ways: readonly (readonly [string, (text: string) => Buffer])[] = [
+  ["UTF-8", (text) => Buffer.from(text)],
+  ["a byte-order mark", (text) => Buffer.from(`\ufeff${text}`)],
+  ["Windows' line ends", (text) => Buffer.from(text.replaceAll("\n", "\r\n"))],
+  ["carriage returns", (text) => Buffer.from(text.replaceAll("\n", "\r"))],
+  ["PowerShell's UTF-16", (text) => utf16(text.replaceAll("\n", "\r\n"))],
+  ["big-endian UTF-16", (text) => utf16(text).swap16()],
+];
+const certificate = new X509Certificate(intelRoot);
+const pem = certificate.toString();
+
+test.each(ways)("a file with %s reads as the same text, lines and certificate", async (_, save) => {
+  const text = "grüß 😀\n\ndich\n\n";
+  expect(readText(fileWith(save(text)))).toBe(text);
+  const byteByByte = [...save(text)].map((byte) => Uint8Array.of(byte));
+  for (const chunks of [[save(text)], byteByByte]) {
+    const lines = [];
+    for await (const line of linesIn(chunks)) lines.push(line);
+    expect(lines).toEqual([
+      { text: "grüß 😀", number: 1 },
+      { text: "dich", number: 3 },
+    ]);
+  }
+  expect(readRoot(save(pem)).x509.raw).toEqual(certificate.raw);
+});
+
+test.each([
+  [Buffer.from("a\ngrüß", "latin1"), "it has another encoding at line 2, column 3"],
+  [Buffer.from("{}", "utf16le"), "it has zero bytes"],
+])("another encoding is refused with the file's name: %#", (bytes, problem) => {
+  const file = fileWith(bytes);
+  expect(() => readTextIfThere(file)).toThrow(`${file}: ${problem}; expected UTF-8, or UTF-16`);
+  expect(readTextIfThere(`${file}.absent`)).toBeNull();
+});
+
+test.each([
+  ['{\n  "a": 1,\n}', "unexpected `}` at line 3, column 1"],
+  ["[1,\n 2,]", "unexpected `]` at line 2, column 4"],
+  ['{\n  // why\n  "a": 1}', "unexpected `/` at line 2, column 3"],
+  ['{"a": -1.5e3, "\\u00e4": tru}', "unexpected `}` at line 1, column 28"],
+  ['{"a": “b”}', "unexpected U+201C at line 1, column 7"],
+  ['{"a": "C:\\dir"}', "unexpected `d` at line 1, column 11"],
+  ["{}\n{}", "unexpected `{` at line 2, column 1"],
+  ['{"a": [1', "it ends early at line 1, column 9"],
+])("broken JSON is refused with line and column: %j", (text, problem) => {
+  expect(() => jsonOf(text)).toThrow(`it is not JSON: ${problem}`);
+});
+
+test.each([
+  ["text around it", `Certificate:\n  Issuer: CN=Müller - CA\n${pem}Regards\n`],
+  ["blanks around its lines", pem.replaceAll("\n", " \n  ")],
+  ["one line", pem.replaceAll("\n", "")],
+  ["line ends written out", pem.replaceAll("\n", "\\n")],
+])("a certificate with %s is read from files and variables alike", (_, text) => {
+  expect(pemIn(Buffer.from(text, "latin1"))).toBe(pem);
+  expect(readCertificate(text)).toBe(pem);
+});
+
+test("a certificate as DER becomes PEM, and a chain stays whole", () => {
+  expect(pemIn(certificate.raw)).toBe(pem);
+  expect(pemIn(Buffer.from(`${pem}issuer:\n${pem}`))).toBe(pem + pem);
+  expect(readCertificate(pem + pem)).toBeUndefined();
+});
+
+test.each([
+  [pem + pem.slice(0, 200), "its PEM block 2 is damaged"],
+  [pem.replaceAll("CERTIFICATE", "ENCRYPTED PRIVATE KEY"), "its key has a password"],
+  ["hello", 'it has no line "-----BEGIN …"'],
+])("PEM that cannot be used is refused: %#", (text, problem) => {
+  expect(() => pemIn(Buffer.from(text))).toThrow(problem);
+});
+
+test("an environment file is brought into the form that hosts read, or refused by line", () => {
+  const saved = utf16("A=1\r\n# B=2\r\n\r\nexport C=x=y\r\n D = ü \r\n");
+  expect(readEnvironmentText(fileWith(saved))).toBe("A=1\n# B=2\n\nC=x=y\nD=ü\n");
+  const file = fileWith("A=1\nB: 2\n");
+  expect(() => readEnvironmentText(file)).toThrow(`${file}: line 2: expected NAME=value`);
+});
