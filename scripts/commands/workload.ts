@@ -9,8 +9,8 @@ import { type Endpoint, rpcEndpoint } from "../../node/src/chain/endpoints/rpc.t
 import { address, dataDirOption, withSigner } from "../lib/arguments.ts";
 import { newCommand, type Result, UsageError } from "../lib/command.ts";
 import { reasonOf } from "../lib/failure.ts";
+import { viemAt } from "../lib/viem.ts";
 import { factory } from "../testbed/chain/factory.ts";
-import { hexAnswer } from "../testbed/chain/outbox.ts";
 import { workloadsBytecode } from "../testbed/chain/workloads.bytecode.ts";
 import { recordOfRunning } from "../testbed/cluster/control/client.ts";
 import { layoutOf } from "../testbed/cluster/layout.ts";
@@ -38,7 +38,6 @@ const noSalt = `0x${"00".repeat(32)}` as const;
 const functions = {
   allow: AbiFunction.fromAbi(workloadsAbi, "allow"),
   disallow: AbiFunction.fromAbi(workloadsAbi, "disallow"),
-  owner: AbiFunction.fromAbi(membershipAbi, "owner"),
 };
 
 export function command(): Command {
@@ -77,12 +76,12 @@ export async function main(args: readonly string[]): Promise<Result> {
   const { contract, rpcUrl, isLocal } = placeOf(options, isRpcGiven);
   const user = parsed.processedArgs[0] as string;
   const rpc = rpcEndpoint(rpcUrl, 0, callTimeoutMs);
-  const price = 2n * (await hexAnswer(rpc, "eth_gasPrice", []));
+  const price = 2n * (await viemAt(rpc).getGasPrice());
   const owner = await ownerOf(rpc, contract);
   // The chain cannot sign if votes own the local cluster.
   const chainSigns = isLocal && !namesSigner(options) && (await chainSignsFor(rpc, owner));
   const signing = chainSigns ? { ...options, unlocked: owner } : options;
-  const signer = await openSigner(signing, { rpc, rpcUrl, priceMax: price });
+  const signer = await openSigner(signing, { rpc, priceMax: price });
   const steps = await stepsTo(rpc, { contract, owner, user, role: role ?? null });
   return confirmAndSend(rpc, steps, { signer, price, yes: options.yes }, { user, contract });
 }
@@ -159,9 +158,8 @@ const creation: Step = {
 };
 
 async function ownerOf(rpc: Endpoint, contract: Address): Promise<Address> {
-  const { callAt, decoded } = viewCalls(rpc, contract);
-  const data = await callAt(functions.owner, [], "latest");
-  return decoded(() => AbiFunction.decodeResult(functions.owner, data).toLowerCase() as Address);
+  const read = { address: contract, abi: membershipAbi, functionName: "owner" } as const;
+  return (await viemAt(rpc).readContract(read)).toLowerCase() as Address;
 }
 
 function workload(text: string): string {

@@ -1,5 +1,6 @@
 /** Sends the missing transactions one after the other: each may need those before it. */
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { viemAt } from "../../lib/viem.ts";
 import type { Address } from "./deployment.ts";
 import type { Step } from "./plan.ts";
 import { refusalOf } from "./refusal.ts";
@@ -62,10 +63,10 @@ async function send(
 }
 
 export async function hasCode(rpc: Endpoint, address: Address): Promise<boolean> {
-  return (await rpc.call("eth_getCode", [address, "latest"])) !== "0x";
+  return (await viemAt(rpc).getCode({ address })) !== undefined;
 }
 
 /** Tries a step without sending it: a refusal is free, and has the contract's own words. */
 async function rehearse(rpc: Endpoint, { to, data, value }: Step, from: Address): Promise<void> {
-  await rpc.call("eth_call", [{ from, to, data, value: `0x${value.toString(16)}` }, "latest"]);
+  await viemAt(rpc).call({ account: from, to, data, value });
 }

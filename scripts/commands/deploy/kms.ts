@@ -5,25 +5,20 @@
  * @see https://github.com/Dstack-TEE/dstack, kms/auth-eth
  */
 import { secp256k1 } from "@noble/curves/secp256k1";
+import * as Abi from "ox/Abi";
 import * as AbiFunction from "ox/AbiFunction";
 import * as Address from "ox/Address";
 import * as PublicKey from "ox/PublicKey";
-import {
-  answerAs,
-  type Endpoint,
-  hexText,
-  RpcRefusal,
-} from "../../../node/src/chain/endpoints/rpc.ts";
+import { type Endpoint, RpcRefusal } from "../../../node/src/chain/endpoints/rpc.ts";
+import { lacksFunction, viemAt } from "../../lib/viem.ts";
 import type { Address as AddressText, Bytes32 } from "./deployment.ts";
 
-const functions = {
-  kmsInfo: AbiFunction.from(
-    "function kmsInfo() view returns (bytes k256Pubkey, bytes caPubkey, bytes quote, bytes eventlog)",
-  ),
-  registeredApps: AbiFunction.from("function registeredApps(address) view returns (bool)"),
-  allowedOsImages: AbiFunction.from("function allowedOsImages(bytes32) view returns (bool)"),
-  registerApp: AbiFunction.from("function registerApp(address appId)"),
-};
+const abi = Abi.from([
+  "function kmsInfo() view returns (bytes k256Pubkey, bytes caPubkey, bytes quote, bytes eventlog)",
+  "function registeredApps(address) view returns (bool)",
+  "function allowedOsImages(bytes32) view returns (bool)",
+  "function registerApp(address appId)",
+]);
 
 export type KmsReader = {
   /** The account of the secp256k1 root, in lower case. @throws Error if it names no such key */
@@ -33,33 +28,27 @@ export type KmsReader = {
 };
 
 export function kmsReader(rpc: Endpoint, kms: AddressText): KmsReader {
-  const ask = async (data: `0x${string}`) => {
-    const answer = await rpc.call("eth_call", [{ to: kms, data }, "latest"]).catch((error) => {
-      if (error instanceof RpcRefusal) throw notTheKms(kms, error.message);
-      throw error;
-    });
-    if (answer === "0x") throw notTheKms(kms, "no such contract answers there");
-    return answerAs(hexText, answer, "eth_call of the KMS contract") as `0x${string}`;
+  const { readContract } = viemAt(rpc);
+  const contract = { address: kms, abi };
+  const refuse = (error: unknown): never => {
+    if (!lacksFunction(error)) throw error;
+    const why = error instanceof RpcRefusal ? error.message : "no such contract answers there";
+    throw new Error(`${kms} is not dstack's KMS contract on this chain: ${why}`);
   };
-  const { kmsInfo, registeredApps, allowedOsImages } = functions;
   return {
     async root() {
-      const [key] = AbiFunction.decodeResult(kmsInfo, await ask(AbiFunction.encodeData(kmsInfo)));
+      const [key] = await readContract({ ...contract, functionName: "kmsInfo" }).catch(refuse);
       return rootOf(key);
     },
-    async isRegistered(app) {
-      const data = AbiFunction.encodeData(registeredApps, [app]);
-      return AbiFunction.decodeResult(registeredApps, await ask(data));
-    },
-    async allowsOsImage(osImageHash) {
-      const data = AbiFunction.encodeData(allowedOsImages, [osImageHash]);
-      return AbiFunction.decodeResult(allowedOsImages, await ask(data));
-    },
+    isRegistered: (app) =>
+      readContract({ ...contract, functionName: "registeredApps", args: [app] }).catch(refuse),
+    allowsOsImage: (hash) =>
+      readContract({ ...contract, functionName: "allowedOsImages", args: [hash] }).catch(refuse),
   };
 }
 
 export function registrationOf(app: AddressText): `0x${string}` {
-  return AbiFunction.encodeData(functions.registerApp, [app]);
+  return AbiFunction.encodeData(abi, "registerApp", [app]);
 }
 
 /** @param key as the KMS publishes it, compressed, or uncompressed */
@@ -75,8 +64,4 @@ export function rootOf(key: `0x${string}`): AddressText {
       { cause: error },
     );
   }
-}
-
-function notTheKms(kms: string, why: string): Error {
-  return new Error(`${kms} is not dstack's KMS contract on this chain: ${why}`);
 }

@@ -7,7 +7,7 @@ import { makeFolder } from "../../../node/src/folder.ts";
 import { lockDirectory } from "../../../node/src/storage/lock.ts";
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
 import { complain, say } from "../../lib/terminal.ts";
-import { hexAnswer } from "../../testbed/chain/outbox.ts";
+import { viemAt } from "../../lib/viem.ts";
 import { type ClusterValues, secretsIn } from "../release/appCompose.ts";
 import { carryOut, stepsFor } from "./carryOut.ts";
 import { type DeployOptions, isOfImage, parseDeployOptions } from "./cli.ts";
@@ -52,11 +52,11 @@ async function deployAlone(options: DeployOptions): Promise<Result> {
 async function deploy(options: DeployOptions): Promise<Result> {
   const { dir, dryRun, rpc: rpcUrl, prune, despiteSilence } = options;
   const rpc = rpcEndpoint(rpcUrl, 0, callTimeoutMs);
-  const gasPrice = await hexAnswer(rpc, "eth_gasPrice", []);
+  const gasPrice = await viemAt(rpc).getGasPrice();
   // Twice today's price, so that a rising one holds nothing up.
   const price = 2n * gasPrice;
   // This comes before any look at the chain: see Signer.
-  const signer = await openSigner(options, { rpc, rpcUrl, priceMax: price });
+  const signer = await openSigner(options, { rpc, priceMax: price });
   const decided = await resolveOptions(rpc, options, signer?.address ?? null);
   const { appCompose, isDeployed, unknown } = decided;
   const deployment = await locate(rpc, decided.deployment);

@@ -1,7 +1,7 @@
 /** Reads the membership contract's state for everything that a deployment wants. */
-import * as AbiFunction from "ox/AbiFunction";
 import { membershipAbi } from "../../../node/src/chain/abi/membership.abi.ts";
-import { answerAs, type Endpoint, hexText } from "../../../node/src/chain/endpoints/rpc.ts";
+import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { viemAt } from "../../lib/viem.ts";
 import { membershipReader, type NodeOnChain, type Token } from "../../testbed/chain/membership.ts";
 import type { Address, Bytes32 } from "./deployment.ts";
 import type { Lists } from "./lists.ts";
@@ -33,19 +33,12 @@ export type Questions = {
   readonly wallets: readonly Address[];
 };
 
-const getters = {
-  owner: AbiFunction.fromAbi(membershipAbi, "owner"),
-  pendingOwner: AbiFunction.fromAbi(membershipAbi, "pendingOwner"),
-  kmsRoot: AbiFunction.fromAbi(membershipAbi, "kmsRoot"),
-  appId: AbiFunction.fromAbi(membershipAbi, "appId"),
-  allowAnyDevice: AbiFunction.fromAbi(membershipAbi, "allowAnyDevice"),
-  osImageCount: AbiFunction.fromAbi(membershipAbi, "osImageCount"),
-};
+/** The contract's function for each list. */
 const lists = {
-  composeHashes: AbiFunction.fromAbi(membershipAbi, "allowedComposeHashes"),
-  devices: AbiFunction.fromAbi(membershipAbi, "allowedDeviceIds"),
-  osImages: AbiFunction.fromAbi(membershipAbi, "allowedOsImages"),
-};
+  composeHashes: "allowedComposeHashes",
+  devices: "allowedDeviceIds",
+  osImages: "allowedOsImages",
+} as const;
 
 /** @throws ChainError, RpcRefusal */
 export async function readMembership(
@@ -53,11 +46,10 @@ export async function readMembership(
   contract: Address,
   questions: Questions,
 ): Promise<Membership> {
-  const ask = asker(rpc, contract);
-  const addressOf = async (data: Promise<`0x${string}`>) =>
-    AbiFunction.decodeResult(getters.owner, await data).toLowerCase() as Address;
-  const getter = (name: "owner" | "pendingOwner" | "kmsRoot" | "appId") =>
-    addressOf(ask(AbiFunction.encodeData(getters[name])));
+  const getter = async (functionName: "owner" | "pendingOwner" | "kmsRoot" | "appId") => {
+    const read = { address: contract, abi: membershipAbi, functionName };
+    return (await viemAt(rpc).readContract(read)).toLowerCase() as Address;
+  };
 
   const reader = membershipReader(rpc, contract);
   const { mandate, members, pending } = await reader.membership();
@@ -87,34 +79,22 @@ export async function readLists(
   contract: Address,
   questions: Pick<Questions, keyof typeof lists>,
 ): Promise<Lists> {
-  const ask = asker(rpc, contract);
+  const { readContract } = viemAt(rpc);
+  const at = { address: contract, abi: membershipAbi };
   const allowed = async (list: keyof typeof lists) => {
     const answers = await Promise.all(
-      questions[list].map(async (entry) => {
-        const data = AbiFunction.encodeData(lists[list], [entry]);
-        return AbiFunction.decodeResult(lists[list], await ask(data));
-      }),
+      questions[list].map((entry) =>
+        readContract({ ...at, functionName: lists[list], args: [entry] }),
+      ),
     );
-    return questions[list].filter((_, at) => answers[at] === true);
+    return questions[list].filter((_, index) => answers[index]);
   };
-  const { allowAnyDevice, osImageCount } = getters;
-  const [anyDevice, imageCount] = await Promise.all([
-    ask(AbiFunction.encodeData(allowAnyDevice)),
-    ask(AbiFunction.encodeData(osImageCount)),
-  ]);
   return {
-    allowAnyDevice: AbiFunction.decodeResult(allowAnyDevice, anyDevice),
-    restrictsOsImages: AbiFunction.decodeResult(osImageCount, imageCount) > 0n,
+    allowAnyDevice: await readContract({ ...at, functionName: "allowAnyDevice" }),
+    restrictsOsImages: (await readContract({ ...at, functionName: "osImageCount" })) > 0n,
     composeHashes: await allowed("composeHashes"),
     devices: await allowed("devices"),
     osImages: await allowed("osImages"),
-  };
-}
-
-function asker(rpc: Endpoint, contract: Address) {
-  return async (data: `0x${string}`): Promise<`0x${string}`> => {
-    const answer = await rpc.call("eth_call", [{ to: contract, data }, "latest"]);
-    return answerAs(hexText, answer, "eth_call of the membership contract") as `0x${string}`;
   };
 }
 

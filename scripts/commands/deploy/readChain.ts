@@ -1,7 +1,7 @@
 /** Reads the chain's state for everything that a deployment wants. The plan is made from it. */
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { viemAt } from "../../lib/viem.ts";
 import { membershipReader } from "../../testbed/chain/membership.ts";
-import { hexAnswer } from "../../testbed/chain/outbox.ts";
 import { union } from "./chooseDeployment.ts";
 import { missingContracts } from "./contracts.ts";
 import type { Address } from "./deployment.ts";
@@ -34,7 +34,7 @@ export async function readChain(
   const allowed = await Promise.all(osImages.map((hash) => reader.allowsOsImage(hash)));
   const balances = await Promise.all(
     wallets.map(async (wallet) => {
-      return [wallet, await hexAnswer(rpc, "eth_getBalance", [wallet, "latest"])] as const;
+      return [wallet, await viemAt(rpc).getBalance({ address: wallet })] as const;
     }),
   );
   const membership = isDeployed

@@ -28,18 +28,13 @@ const otherPhase = AbiError.fromAbi(clusterGovernorAbi, "GovernorUnexpectedPropo
 /** Uses the contract's own words, if a contract refused. */
 export function refusalOf(error: unknown): string {
   const reason = error instanceof Error ? error.message : String(error);
-  const data = error instanceof RpcRefusal ? error.revertData : revertDataIn(reason);
+  const data = error instanceof RpcRefusal ? error.revertData : null;
   if (data !== null) return `the contract refused: ${phaseText(data) ?? wordsOf(data)}`;
   if (!/nonce too low/i.test(reason)) return reason;
   return "the account has sent something else meanwhile: run this again, it looks first";
 }
 
 const wordsOf = (data: string) => revertText(data, [...knownErrors, ...timelockErrors]);
-
-/** `cast` repeats the endpoint's message from the estimate of the gas. */
-function revertDataIn(text: string): string | null {
-  return /execution reverted.*data: "(0x(?:[0-9a-f]{2})+)"/s.exec(text)?.[1] ?? null;
-}
 
 /** Since the proposal was looked at, somebody else or time has moved it on. null: there was another reason. */
 function phaseText(data: string): string | null {

@@ -7,12 +7,12 @@ import { spawn } from "node:child_process";
 import { readFile, rm, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { createInterface } from "node:readline";
-import { z } from "zod";
-import { answerAs, rpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { rpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { makeFolder } from "../../../node/src/folder.ts";
 import type { Result } from "../../lib/command.ts";
 import { fetchedFoundryProgram } from "../../lib/foundry.ts";
 import { shellWord } from "../../lib/shellWord.ts";
+import { viemAt } from "../../lib/viem.ts";
 import { deployDevelopmentKms } from "../../testbed/chain/kms.ts";
 import { optionsText } from "../governance/again.ts";
 import { templateOf } from "../release/appCompose.ts";
@@ -25,7 +25,6 @@ import type { Address } from "./deployment.ts";
 const chainId = 8_453;
 const answerWithinMs = 10_000;
 const memberCount = 3;
-const accounts = z.array(z.templateLiteral(["0x", z.string()]));
 
 /** @param deploy called with the options for the rehearsal */
 export async function rehearse(
@@ -39,7 +38,7 @@ export async function rehearse(
   try {
     const rpc = rpcEndpoint(chain.url, 0, answerWithinMs);
     const kms = await deployDevelopmentKms(rpc, options.osImage);
-    const [, operator] = answerAs(accounts, await rpc.call("eth_accounts", []), "eth_accounts");
+    const operator = (await viemAt(rpc).getAddresses())[1]?.toLowerCase();
     const { account: _, keystore: __, ...rest } = options;
     const recorded = await releaseFor(options, dir);
     const result = await deploy({

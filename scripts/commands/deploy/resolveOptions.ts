@@ -2,8 +2,8 @@
 import * as Hex from "ox/Hex";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { UsageError } from "../../lib/command.ts";
+import { viemAt } from "../../lib/viem.ts";
 import { factory } from "../../testbed/chain/factory.ts";
-import { hexAnswer } from "../../testbed/chain/outbox.ts";
 import { hasCode } from "./carryOut.ts";
 import { chooseDeployment, union } from "./chooseDeployment.ts";
 import type { DeployOptions } from "./cli.ts";
@@ -35,7 +35,7 @@ export async function resolveOptions(
   payer: Address | null,
 ): Promise<ResolvedOptions> {
   const { dir, record, composeHash, member } = options;
-  const chainId = Number(await hexAnswer(rpc, "eth_chainId", []));
+  const chainId = await viemAt(rpc).getChainId();
   const before = await readDeployment(dir);
   const decided = chooseDeployment(before, options, chainId);
   const { isDeployed, ...place } = await placeOf(rpc, decided, options, payer);

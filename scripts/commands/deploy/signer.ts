@@ -1,22 +1,14 @@
 /**
- * Signs transactions by `cast`. That program holds keystores, speaks with hardware wallets, and asks for passwords
- * itself, so no key and no password ever passes through here.
+ * Sends transactions with viem, and has `cast` sign them. That program holds keystores, speaks with hardware wallets,
+ * and asks for passwords itself, so no key and no password ever passes through here. It never talks to the chain.
  */
 import { spawn } from "node:child_process";
 import { text } from "node:stream/consumers";
-import { z } from "zod";
-import {
-  answerAs,
-  type Endpoint,
-  hexNumber,
-  hexText,
-  rpcEndpoint,
-  withoutSecrets,
-} from "../../../node/src/chain/endpoints/rpc.ts";
+import type { Account, Hex, TransactionSerializable, TypedDataDefinition } from "viem";
+import { type Endpoint, rpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { UsageError } from "../../lib/command.ts";
 import { fetchedFoundryProgram } from "../../lib/foundry.ts";
-import { readJson } from "../../lib/readJson.ts";
-import { hexAnswer } from "../../testbed/chain/outbox.ts";
+import { receiptOf, viemAt } from "../../lib/viem.ts";
 import type { Address } from "./deployment.ts";
 import type { Step } from "./plan.ts";
 import { refusalOf } from "./refusal.ts";
@@ -37,7 +29,8 @@ export type SignerOptions = {
 
 export type Chain = {
   readonly rpc: Endpoint;
-  readonly rpcUrl: string;
+  /** Not used. */
+  readonly rpcUrl?: string;
   /** The most that is bid, in wei per gas. */
   readonly priceMax: bigint;
 };
@@ -63,58 +56,48 @@ export type Receipt = {
 };
 
 /** A transaction is never mined if another one has taken its nonce. */
-const minedWithinS = 600;
+const minedMsMax = 600_000;
 const signMsMax = 10_000;
-
-const receiptSchema = z.object({
-  status: hexNumber,
-  transactionHash: z.string(),
-  gasUsed: hexNumber,
-  effectiveGasPrice: hexNumber,
-});
 
 /** @returns null if nobody signs. @throws UsageError; Error if the wallet cannot be used */
 export async function openSigner(
   options: SignerOptions,
-  { rpc, rpcUrl, priceMax }: Chain,
+  { rpc, priceMax }: Chain,
 ): Promise<Signer | null> {
-  const wallet = walletArguments(options);
-  if (wallet === null) return null;
-  const output = options.unlocked ?? (await cast(["wallet", "address", ...wallet], rpcUrl));
-  const address = output.toLowerCase() as Address;
+  const account = await openAccount(options);
+  if (account === null) return null;
+  const address = account.address.toLowerCase() as Address;
+  const viem = viemAt(rpc);
   let nonce = await nextNonce(rpc, address);
   return {
     address,
     async send({ to, data, value }) {
-      const bid = ["--value", `${value}`, "--nonce", `${nonce}`, "--gas-price", `${priceMax}`];
-      const sent = ["send", "--json", "--timeout", `${minedWithinS}`, ...bid, ...wallet];
-      const answer = await cast([...sent, to, "--data", data], rpcUrl);
-      nonce += 1n;
-      const read = readJson(answer, receiptSchema);
-      if (!read.ok) throw new Error(`cast's receipt cannot be read: ${read.problem}`);
-      const { status, transactionHash: hash, gasUsed, effectiveGasPrice } = read.value;
-      if (BigInt(status) !== 1n) {
-        const call = { from: address, to, data, value: `0x${value.toString(16)}` };
+      const call = { account: address, to, data, value };
+      const gas = await viem.estimateGas({ ...call, prepare: false });
+      const bid = { gas, nonce, maxFeePerGas: priceMax };
+      const hash = await viem.sendTransaction({ ...call, ...bid, account, chain: null });
+      nonce += 1;
+      const receipt = await receiptOf(rpc, hash, minedMsMax);
+      if (receipt === null) {
+        throw new Error(`the transaction ${hash} is not mined yet: run this again once it is`);
+      }
+      if (receipt.status !== "success") {
         // A transaction that was mined before it may be the reason.
-        const why = await rpc.call("eth_call", [call, "latest"]).then(() => "", refusalOf);
+        const why = await viem.call(call).then(() => "", refusalOf);
         throw new Error(`the transaction ${hash} was mined, and failed${why && `: ${why}`}`);
       }
-      return { hash, gasUsed: BigInt(gasUsed), price: BigInt(effectiveGasPrice) };
+      return { hash, gasUsed: receipt.gasUsed, price: receipt.effectiveGasPrice };
     },
-    async signTyped(data) {
-      const signed =
-        options.unlocked === undefined
-          ? await cast(["wallet", "sign", ...wallet, "--data", JSON.stringify(data)])
-          : await rpc.call("eth_signTypedData_v4", [address, data]);
-      return answerAs(hexText, signed, "the signature") as `0x${string}`;
-    },
+    signTyped: (data) => viem.signTypedData({ ...(data as TypedDataDefinition), account }),
   };
 }
 
 /** Whether this development chain holds the account's key, so that `--unlocked` can have it sign. */
 export async function chainSignsFor(rpc: Endpoint, account: Address): Promise<boolean> {
-  const accounts = await rpc.call("eth_accounts", []).catch(() => []);
-  return Array.isArray(accounts) && accounts.some((each) => `${each}`.toLowerCase() === account);
+  const accounts = await viemAt(rpc)
+    .getAddresses()
+    .catch(() => []);
+  return accounts.some((each) => each.toLowerCase() === account);
 }
 
 /** Signs texts, which costs nothing and changes no chain. */
@@ -128,33 +111,51 @@ export async function openTextSigner(
   options: SignerOptions,
   rpcUrl: string | null,
 ): Promise<TextSigner | null> {
-  const { unlocked } = options;
-  const wallet = walletArguments(options);
-  if (wallet === null) return null;
-  if (unlocked !== undefined) {
-    if (rpcUrl === null) throw new UsageError("--unlocked: expected --rpc as well");
-    const rpc = rpcEndpoint(rpcUrl, 0, signMsMax);
-    const hex = (text: string) => `0x${Buffer.from(text).toString("hex")}`;
-    return {
-      address: unlocked,
-      sign: async (text) => String(await rpc.call("personal_sign", [hex(text), unlocked])),
-    };
+  const account = await openAccount(options);
+  if (account === null) return null;
+  const address = account.address.toLowerCase() as Address;
+  if (account.type === "local") {
+    return { address, sign: (message) => account.signMessage({ message }) };
   }
-  const output = await cast(["wallet", "address", ...wallet]);
-  return {
-    address: output.toLowerCase() as Address,
-    sign: (text) => cast(["wallet", "sign", ...wallet, text]),
-  };
+  if (rpcUrl === null) throw new UsageError("--unlocked: expected --rpc as well");
+  const viem = viemAt(rpcEndpoint(rpcUrl, 0, signMsMax));
+  return { address, sign: (message) => viem.signMessage({ account, message }) };
 }
 
 /** @throws Error while the account has transactions that may still be mined: they may be ours */
-async function nextNonce(rpc: Endpoint, address: Address): Promise<bigint> {
-  const count = (block: string) => hexAnswer(rpc, "eth_getTransactionCount", [address, block]);
-  const mined = await count("latest");
-  if ((await count("pending")) <= mined) return mined;
+async function nextNonce(rpc: Endpoint, address: Address): Promise<number> {
+  const { getTransactionCount } = viemAt(rpc);
+  const mined = await getTransactionCount({ address });
+  if ((await getTransactionCount({ address, blockTag: "pending" })) <= mined) return mined;
   throw new Error(
     `${address} has a transaction under way, with nonce ${mined}: run this again once it is mined`,
   );
+}
+
+/** One of viem's accounts, for which the chain or `cast` signs; null: nobody signs. */
+async function openAccount(options: SignerOptions): Promise<Account | null> {
+  const wallet = walletArguments(options);
+  if (options.unlocked !== undefined) return { type: "json-rpc", address: options.unlocked };
+  if (wallet === null) return null;
+  const { toAccount } = await import("viem/accounts");
+  const signed = async (command: readonly string[], what: readonly string[]) =>
+    (await cast([...command, ...wallet, ...what])) as Hex;
+  return toAccount({
+    address: (await cast(["wallet", "address", ...wallet])) as Address,
+    signMessage: ({ message }) => signed(["wallet", "sign"], [String(message)]),
+    signTypedData: (data) => signed(["wallet", "sign"], ["--data", JSON.stringify(data)]),
+    signTransaction: (transaction) => signed(["mktx"], transactionArguments(transaction)),
+  });
+}
+
+/** Names every field: `cast` would ask a chain for those that are missing. */
+function transactionArguments(transaction: TransactionSerializable): readonly string[] {
+  const { chainId, nonce, gas, maxFeePerGas, maxPriorityFeePerGas, value, to, data } = transaction;
+  return [
+    ...["--chain", `${chainId}`, "--nonce", `${nonce}`, "--gas-limit", `${gas}`],
+    ...["--gas-price", `${maxFeePerGas}`, "--priority-gas-price", `${maxPriorityFeePerGas}`],
+    ...["--value", `${value}`, `${to}`, `${data}`],
+  ];
 }
 
 function walletArguments(options: SignerOptions): readonly string[] | null {
@@ -163,22 +164,16 @@ function walletArguments(options: SignerOptions): readonly string[] | null {
   const named = Object.entries(ways).flatMap(([name, way]) => (way ? [`--${name}`] : []));
   if (named.length > 1) throw new UsageError(`${named.join(" and ")}: expected one of them`);
   const password = passwordFile === undefined ? [] : ["--password-file", passwordFile];
-  if (unlocked !== undefined) return ["--unlocked", "--from", unlocked];
   if (ledger) return ["--ledger"];
   if (trezor) return ["--trezor"];
   if (keystore !== undefined) return ["--keystore", keystore, ...password];
   return account === undefined ? null : ["--account", account, ...password];
 }
 
-/**
- * Passes the endpoint in the environment: its URL may hold a key, and everybody can read arguments.
- *
- * @param rpcUrl absent if no chain is asked
- * @throws Error with the error output of `cast`
- */
-export async function cast(args: readonly string[], rpcUrl = "http://localhost"): Promise<string> {
+/** @throws Error with the error output of `cast` */
+export async function cast(args: readonly string[]): Promise<string> {
   const own = Object.entries(process.env).filter(([name]) => !/^(ETH|CAST)_/.test(name));
-  const env = { ...Object.fromEntries(own), ETH_RPC_URL: rpcUrl };
+  const env = Object.fromEntries(own);
   const program = await fetchedFoundryProgram("cast");
   const child = spawn(program, args, { env, stdio: ["inherit", "pipe", "pipe"] });
   const ended = new Promise<number | null>((resolve, reject) => {
@@ -193,9 +188,5 @@ export async function cast(args: readonly string[], rpcUrl = "http://localhost")
       "there is no terminal to ask for the keystore's password: expected --password-file",
     );
   }
-  const address = new URL(rpcUrl);
-  // `cast` writes the URL in its own way, and any part of it may be a key.
-  const bare = complaint.replaceAll(/\b(?:https?|wss?):\/\/[^\s"'<>)]+/gi, address.host);
-  const reason = withoutSecrets(bare, address).trim();
-  throw new Error(reason.replace(/^Error: /, "") || `cast ended with ${code}`);
+  throw new Error(complaint.trim().replace(/^Error: /, "") || `cast ended with ${code}`);
 }

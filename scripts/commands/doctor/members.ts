@@ -10,7 +10,7 @@ import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import type { MemberRecord } from "../../../node/src/runtime/ports.ts";
 import { keyOfCertificate } from "../../../node/src/transport/identity.ts";
 import { reasonOf } from "../../lib/failure.ts";
-import { hexAnswer } from "../../testbed/chain/outbox.ts";
+import { viemAt } from "../../lib/viem.ts";
 import { type Address, type Deployment, memberName } from "../deploy/deployment.ts";
 import { dailyGas } from "../deploy/gas.ts";
 import { lackingFor } from "../deploy/lists.ts";
@@ -39,13 +39,13 @@ export async function lookAtMembers(
   { contract, names, anchorEveryMs, timeoutMs }: MembersOptions,
 ): Promise<readonly Diagnosis[]> {
   const { members, pending } = await openContract([rpc], contract).read();
-  const price = await hexAnswer(rpc, "eth_gasPrice", []);
+  const price = await viemAt(rpc).getGasPrice();
   const daily = price * dailyGas(anchorEveryMs);
   const looks = [...members, ...pending].map(async (member) => {
     const { id: wallet, slot } = member;
     const subject = { name: memberName(names, { wallet, slot }), member };
     return [
-      gas(subject, await hexAnswer(rpc, "eth_getBalance", [wallet, "latest"]), daily),
+      gas(subject, await viemAt(rpc).getBalance({ address: wallet as Address }), daily),
       await lookAtClients(subject, timeoutMs),
       await peer(subject, timeoutMs),
       ...(await admission(rpc, contract, subject)),

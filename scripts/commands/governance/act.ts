@@ -1,9 +1,9 @@
 /** Takes part in votes. The ways to sign are those of `deploy`. */
 import { type Endpoint, rpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
+import { viemAt } from "../../lib/viem.ts";
 import { developer } from "../../testbed/chain/deploymentBook.ts";
 import { findDevelopmentGovernance, governanceParts } from "../../testbed/chain/governance.ts";
-import { hexAnswer } from "../../testbed/chain/outbox.ts";
 import { recordOfRunning } from "../../testbed/cluster/control/client.ts";
 import { layoutOf } from "../../testbed/cluster/layout.ts";
 import { rpcUrlOf } from "../../testbed/cluster/node.ts";
@@ -35,13 +35,13 @@ export async function act(
   { act, signing }: { readonly act: Act; readonly signing: Signing },
 ): Promise<Result> {
   const { yes, governance: _, ...signer } = signing;
-  const { rpc, rpcUrl, address } = await placeOf(where, signing.governance);
+  const { rpc, address } = await placeOf(where, signing.governance);
   const by = where.rpc === undefined ? localSigner(signer) : signer;
   const isDevelopment = where.rpc === undefined || by.unlocked !== undefined;
   if (isDevelopment) await mine(rpc);
   const at = { rpc, parts: await governanceParts(rpc, address) };
-  const price = 2n * (await hexAnswer(rpc, "eth_gasPrice", []));
-  const signs = await openSigner(by, { rpc, rpcUrl, priceMax: price });
+  const price = 2n * (await viemAt(rpc).getGasPrice());
+  const signs = await openSigner(by, { rpc, priceMax: price });
   if (act.kind === "vote" && act.sign) {
     return await signBallot({ id: await idBy(act.id, at), side: act.side }, at, signs);
   }
@@ -73,12 +73,11 @@ export async function placeOf({ rpc: url, dataDir }: Place, governance: string |
     throw new UsageError("expected --governance beside --rpc: whose votes");
   }
   const local = () => recordOfRunning(layoutOf(dataDir));
-  const rpcUrl = url ?? rpcUrlOf(local().basePort);
-  const rpc = rpcEndpoint(rpcUrl, 0, callMsMax);
-  if (governance !== undefined) return { rpc, rpcUrl, address: governance };
+  const rpc = rpcEndpoint(url ?? rpcUrlOf(local().basePort), 0, callMsMax);
+  if (governance !== undefined) return { rpc, address: governance };
   const { deployment } = local();
   if (deployment === null) throw new UsageError("the local cluster has no contracts yet");
-  return { rpc, rpcUrl, address: await findDevelopmentGovernance(rpc, deployment.contract) };
+  return { rpc, address: await findDevelopmentGovernance(rpc, deployment.contract) };
 }
 
 /** Takes the account that has all tokens, if no other is named. */

@@ -2,9 +2,8 @@
 import * as AbiFunction from "ox/AbiFunction";
 import * as Value from "ox/Value";
 import { clusterGovernorAbi } from "../../../node/src/chain/abi/governance.abi.ts";
-import { viewCalls } from "../../../node/src/chain/contract/viewCalls.ts";
 import { type Endpoint, RpcRefusal } from "../../../node/src/chain/endpoints/rpc.ts";
-import { headerOf } from "../../../node/src/services/events/logs.ts";
+import { nullIfLacking, viemAt } from "../../lib/viem.ts";
 import type { GovernanceParts } from "../../testbed/chain/governance.ts";
 import { refusalOf } from "../deploy/refusal.ts";
 
@@ -22,11 +21,13 @@ export async function ask<const View extends AbiFunction.AbiFunction>(
   view: View,
   ...values: readonly unknown[]
 ): Promise<AbiFunction.decodeResult.ReturnType<View>> {
-  const { callAt, decoded } = viewCalls(rpc, contract);
-  const answer = await callAt(view, values, "latest").catch((error: unknown) => {
-    throw error instanceof RpcRefusal ? new Error(refusalOf(error), { cause: error }) : error;
-  });
-  return decoded(() => AbiFunction.decodeResult(view, answer));
+  const abi: readonly AbiFunction.AbiFunction[] = [view];
+  const answer = await viemAt(rpc)
+    .readContract({ address: contract, abi, functionName: view.name, args: values })
+    .catch((error: unknown) => {
+      throw error instanceof RpcRefusal ? new Error(refusalOf(error), { cause: error }) : error;
+    });
+  return answer as AbiFunction.decodeResult.ReturnType<View>;
 }
 
 /**
@@ -34,14 +35,12 @@ export async function ask<const View extends AbiFunction.AbiFunction>(
  * rules: a carried proposal never expires, and `unstake` restarts the wait for all tokens.
  */
 export async function isOfEarlierRelease({ rpc, parts }: Governed): Promise<boolean> {
-  return (await ask(rpc, parts.governor, expiry).catch(() => null)) === null;
+  return (await ask(rpc, parts.governor, expiry).catch(nullIfLacking)) === null;
 }
 
 /** The chain's own time, in seconds since the Unix epoch: votes begin and end by it. */
 export async function chainTime(rpc: Endpoint): Promise<number> {
-  const newest = await headerOf(rpc.call, "latest");
-  if (newest === null) throw new Error(`${rpc.name} shows no block`);
-  return newest.timestamp;
+  return Number((await viemAt(rpc).getBlock()).timestamp);
 }
 
 /** @param amount in the token's smallest unit */

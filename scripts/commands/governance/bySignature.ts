@@ -17,7 +17,7 @@ import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
 import { readGivenText } from "../../lib/givenFile.ts";
 import { readJson } from "../../lib/readJson.ts";
 import { complain } from "../../lib/terminal.ts";
-import { hexAnswer } from "../../testbed/chain/outbox.ts";
+import { nullIfLacking, viemAt } from "../../lib/viem.ts";
 import { hasCode } from "../deploy/carryOut.ts";
 import { address } from "../deploy/deployment.ts";
 import type { Step } from "../deploy/plan.ts";
@@ -64,7 +64,7 @@ export async function signBallot(
   await voting({ id, side }, at, voter);
   const { governor } = at.parts;
   const nonce = String(await ask(at.rpc, governor, functions.ballotNonce, voter));
-  const chainId = Number(await hexAnswer(at.rpc, "eth_chainId", []));
+  const chainId = await viemAt(at.rpc).getChainId();
   const vote = { proposal: String(id), side, voter, nonce };
   const signature = await signer.signTyped(ballotToSign({ chainId, governor }, vote));
   complain(`It is void once another ballot of ${voter} was brought: sign one after the other.`);
@@ -87,7 +87,7 @@ export async function casting(
     );
   }
   const { chainId, governor, proposal, side, voter, signature } = read.value;
-  const actual = Number(await hexAnswer(at.rpc, "eth_chainId", []));
+  const actual = await viemAt(at.rpc).getChainId();
   if (chainId !== actual || governor !== at.parts.governor) {
     throw new UsageError(
       `${file} is for the governor ${governor} on chain ${chainId}: expected ${at.parts.governor} on chain ${actual}`,
@@ -119,7 +119,7 @@ async function isSigned(vote: z.output<typeof ballot>, { rpc }: Governed): Promi
   const typed: TypedData.encode.Value = ballotToSign(vote, vote);
   if (!(await hasCode(rpc, voter))) return signerOf(typed, signature) === voter;
   const hash = TypedData.getSignPayload(typed);
-  const answer = await ask(rpc, voter, isValidSignature, hash, signature).catch(() => null);
+  const answer = await ask(rpc, voter, isValidSignature, hash, signature).catch(nullIfLacking);
   return answer === AbiFunction.getSelector(isValidSignature);
 }
 
@@ -136,7 +136,7 @@ export async function stakingBySignature(
     domain: {
       name: await ask(rpc, token, functions.tokenName),
       version: "1",
-      chainId: Number(await hexAnswer(rpc, "eth_chainId", [])),
+      chainId: await viemAt(rpc).getChainId(),
       verifyingContract: token,
     },
     types: {

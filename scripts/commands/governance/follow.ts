@@ -7,9 +7,9 @@ import type { events } from "../../../node/src/services/events/index.ts";
 import type { Domain } from "../../../node/src/services/typedCall.ts";
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
 import { mention } from "../../lib/terminal.ts";
+import { viemAt } from "../../lib/viem.ts";
 import { becomes } from "../../lib/wait.ts";
 import { findDevelopmentGovernance, governanceParts } from "../../testbed/chain/governance.ts";
-import { hexAnswer } from "../../testbed/chain/outbox.ts";
 import { recordOfRunning } from "../../testbed/cluster/control/client.ts";
 import { layoutOf } from "../../testbed/cluster/layout.ts";
 import { rpcUrlOf } from "../../testbed/cluster/node.ts";
@@ -69,7 +69,7 @@ export async function follow(
 
 /** Members read events from their own endpoints, so they would never hear of those on another chain. */
 async function requireChainOf({ chainId, contract }: Domain, rpc: Endpoint): Promise<void> {
-  const actual = Number(await hexAnswer(rpc, "eth_chainId", []));
+  const actual = await viemAt(rpc).getChainId();
   if (actual !== chainId) {
     throw new UsageError(`${rpc.name} is of chain ${actual}: expected the cluster's, ${chainId}`);
   }

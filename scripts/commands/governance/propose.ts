@@ -11,6 +11,7 @@ import {
 import { proposerMark } from "../../../node/src/services/governance/proposals.ts";
 import { UsageError } from "../../lib/command.ts";
 import { complain } from "../../lib/terminal.ts";
+import { viemAt } from "../../lib/viem.ts";
 import { hasCode } from "../deploy/carryOut.ts";
 import type { Step } from "../deploy/plan.ts";
 import { refusalOf } from "../deploy/refusal.ts";
@@ -153,13 +154,14 @@ async function requirePossible(calls: readonly Call[], governed: Governed): Prom
     }
     // The governor accepts calls to itself only while it executes a proposal, so none can be tried before.
     if (to === parts.governor) continue;
-    const tried = { from: parts.timelock, to, data };
-    await rpc.call("eth_call", [tried, "latest"]).catch((error: unknown) => {
-      const problem = `call ${at + 1}, of ${to}, would fail: ${refusalOf(error)}`;
-      if (at === 0) throw new Error(problem, { cause: error });
-      // The calls before it may be what makes it possible.
-      complain(`warning: as things are now, ${problem}`);
-    });
+    await viemAt(rpc)
+      .call({ account: parts.timelock, to, data })
+      .catch((error: unknown) => {
+        const problem = `call ${at + 1}, of ${to}, would fail: ${refusalOf(error)}`;
+        if (at === 0) throw new Error(problem, { cause: error });
+        // The calls before it may be what makes it possible.
+        complain(`warning: as things are now, ${problem}`);
+      });
   }
 }
 

@@ -7,6 +7,7 @@ import {
   clusterGovernorAbi,
   clusterStakingAbi,
 } from "../../../node/src/chain/abi/governance.abi.ts";
+import { nullIfLacking } from "../../lib/viem.ts";
 import { type Address, ask, chainTime, type Governed } from "./ask.ts";
 import type { Call } from "./proposals.ts";
 
@@ -78,6 +79,6 @@ async function boundsOf(name: string, { rpc, parts }: Governed): Promise<Bounds 
 
 /** Contracts of earlier releases have no such bound: stakes have to wait for the harmful vote and for two more. */
 async function voteMaxOf({ rpc, parts }: Governed): Promise<bigint> {
-  const bound = await ask(rpc, parts.governor, views.voteMax).catch(() => null);
+  const bound = await ask(rpc, parts.governor, views.voteMax).catch(nullIfLacking);
   return bound ?? (await ask(rpc, parts.staking, views.coolDown)) / 3n;
 }

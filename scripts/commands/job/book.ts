@@ -2,20 +2,17 @@
 import * as AbiEvent from "ox/AbiEvent";
 import * as AbiFunction from "ox/AbiFunction";
 import { jobBookAbi } from "../../../node/src/chain/abi/jobBook.abi.ts";
-import { type Endpoint, RpcRefusal } from "../../../node/src/chain/endpoints/rpc.ts";
+import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { type Proof, proofSchema } from "../../../node/src/runtime/proofs/proof.ts";
+import { nullIfLacking, viemAt } from "../../lib/viem.ts";
 import type { Account } from "./account.ts";
 
 type HexText = `0x${string}`;
 const createJob = AbiFunction.fromAbi(jobBookAbi, "createJob");
 const createJobWithFeeLimit = AbiFunction.fromAbi(jobBookAbi, "createJobWithFeeLimit");
-const fee = AbiFunction.fromAbi(jobBookAbi, "fee");
-const version = AbiFunction.fromAbi(jobBookAbi, "VERSION");
-const creditOf = AbiFunction.fromAbi(jobBookAbi, "creditOf");
 const expireJob = AbiFunction.fromAbi(jobBookAbi, "expire");
 const cancelJob = AbiFunction.fromAbi(jobBookAbi, "cancelJob");
 const settleJob = AbiFunction.fromAbi(jobBookAbi, "settle");
-const jobOf = AbiFunction.fromAbi(jobBookAbi, "jobOf");
 const created = AbiEvent.fromAbi(jobBookAbi, "JobCreated");
 const nobody = `0x${"0".repeat(40)}` as const;
 /** Pays an account what it may claim, even if another account calls this. */
@@ -66,27 +63,21 @@ export async function fund(
 /** @returns the present fee, for `fund`; null: a contract of an earlier release, which takes no limit */
 export async function feeLimitOf(rpc: Endpoint, book: string): Promise<number | null> {
   if (!(await hasVersion(rpc, book))) return null;
-  const call = { to: book, data: AbiFunction.encodeData(fee) };
-  const answer = (await rpc.call("eth_call", [call, "latest"])) as HexText;
-  return AbiFunction.decodeResult(fee, answer)[0];
+  const [fee] = await viemAt(rpc).readContract({ ...bookAt(book), functionName: "fee" });
+  return fee;
 }
 
 /** Contracts of earlier releases have no version: they take no limit for a fee, and share no reward. */
 export async function hasVersion(rpc: Endpoint, book: string): Promise<boolean> {
-  const call = { to: book, data: AbiFunction.encodeData(version) };
-  try {
-    return (await rpc.call("eth_call", [call, "latest"])) !== "0x";
-  } catch (error) {
-    if (error instanceof RpcRefusal) return false;
-    throw error;
-  }
+  const version = viemAt(rpc).readContract({ ...bookAt(book), functionName: "VERSION" });
+  return (await version.catch(nullIfLacking)) !== null;
 }
 
 /** @returns the fee in percent that this job pays if its reward is earned, as it was when the job was funded */
 export async function feeOf(rpc: Endpoint, book: string, id: string): Promise<number> {
-  const data = AbiFunction.encodeData(jobOf, [BigInt(id.slice(1))]);
-  const answer = (await rpc.call("eth_call", [{ to: book, data }, "latest"])) as HexText;
-  return AbiFunction.decodeResult(jobOf, answer).feeBasisPoints / 100;
+  const args = [BigInt(id.slice(1))] as const;
+  const job = await viemAt(rpc).readContract({ ...bookAt(book), functionName: "jobOf", args });
+  return job.feeBasisPoints / 100;
 }
 
 /** Asks the cluster by an event to cancel the job. The money stays where it is until that is settled. */
@@ -150,7 +141,10 @@ export async function creditIn(
   book: string,
   { whose, token }: { readonly whose: string; readonly token: string | null },
 ): Promise<bigint> {
-  const data = AbiFunction.encodeData(creditOf, [(token ?? nobody) as HexText, whose as HexText]);
-  const answer = (await rpc.call("eth_call", [{ to: book, data }, "latest"])) as HexText;
-  return AbiFunction.decodeResult(creditOf, answer);
+  const args = [(token ?? nobody) as HexText, whose as HexText] as const;
+  return await viemAt(rpc).readContract({ ...bookAt(book), functionName: "creditOf", args });
+}
+
+function bookAt(address: string) {
+  return { address: address as HexText, abi: jobBookAbi };
 }

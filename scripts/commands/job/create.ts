@@ -1,5 +1,6 @@
 /** Creates contracts at addresses that follow from their content. */
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { viemAt } from "../../lib/viem.ts";
 import { type Creation, factory } from "../../testbed/chain/factory.ts";
 import type { Account } from "./account.ts";
 
@@ -9,8 +10,8 @@ export async function create(
   what: string,
   { address, data }: Creation,
 ): Promise<void> {
-  const isThere = async (account: string) =>
-    (await rpc.call("eth_getCode", [account, "latest"])) !== "0x";
+  const isThere = async (account: `0x${string}`) =>
+    (await viemAt(rpc).getCode({ address: account })) !== undefined;
   if (await isThere(address)) return;
   if (!(await isThere(factory))) {
     throw new Error(`this chain has no contract at ${factory}: expected the usual factory`);

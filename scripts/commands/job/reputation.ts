@@ -1,6 +1,7 @@
 /** Creates the contract, on any chain, to which the cluster reports how workers did. */
 import { setTimeout as pause } from "node:timers/promises";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { viemAt } from "../../lib/viem.ts";
 import { reputationBookOf } from "../../testbed/chain/reputationBook.ts";
 import type { Market } from "../work/market.ts";
 import { type Account, endow } from "./account.ts";
@@ -29,7 +30,7 @@ export async function createReputationBook(
   owner: string = account.address,
 ): Promise<Created> {
   const writer = await writerOf(market);
-  const chainId = Number(await rpc.call("eth_chainId", []));
+  const chainId = await viemAt(rpc).getChainId();
   const creation = reputationBookOf({ chainId, owner, writer });
   await create({ account, rpc }, "reputation book", creation);
   await endow({ address: writer }, rpc);

@@ -6,7 +6,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import * as Value from "ox/Value";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { reasonOf } from "../../lib/failure.ts";
-import { hexAnswer } from "../../testbed/chain/outbox.ts";
+import { viemAt } from "../../lib/viem.ts";
 import { type Account, endow } from "../job/account.ts";
 import { hasVersion } from "../job/book.ts";
 import { finish } from "../job/finish.ts";
@@ -78,7 +78,7 @@ async function obstacleTo(job: Decided, { account, rpc }: Earnings): Promise<str
   if (job.isHalved && job.chain !== null && !(await hasVersion(rpc, job.chain.book))) {
     return "its contract shares no reward, and refunds the creator";
   }
-  const cost = settleGas * (await hexAnswer(rpc, "eth_gasPrice", []));
+  const cost = settleGas * (await viemAt(rpc).getGasPrice());
   const earned = BigInt(job.reward) / (job.isHalved ? 2n : 1n);
   if (job.token === null && earned < cost) return "to settle it costs more than it pays";
   if ((await account.balance()) >= cost || (await endow(account, rpc))) return null;

@@ -21,12 +21,3 @@ test("the governor's refusals are told by name, and a proposal's phase in words"
     /is executed now: expected carried or queued$/,
   );
 });
-
-test("what `cast` repeats of an endpoint's refusal is read as the endpoint's own", () => {
-  const said = (data: string) =>
-    `Failed to estimate gas: server returned an error response: error code 3: execution reverted: custom error ${data.slice(0, 10)}: \0c, data: "${data}": Governor`;
-  expect(refusalOf(new Error(said(unknown)))).toBe(
-    "the contract refused: GovernorNonexistentProposal(99)",
-  );
-  expect(refusalOf(new Error("no such account"))).toBe("no such account");
-});

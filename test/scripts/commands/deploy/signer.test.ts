@@ -1,8 +1,5 @@
 /** `cast` signs here like for a person, on a development chain that holds the account. */
 import { spawn } from "node:child_process";
-import { once } from "node:events";
-import { createServer } from "node:http";
-import type { AddressInfo } from "node:net";
 import { text } from "node:stream/consumers";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { rpcEndpoint } from "../../../../node/src/chain/endpoints/rpc.ts";
@@ -28,13 +25,16 @@ beforeAll(async () => {
 });
 afterAll(() => anvil?.stop());
 
-async function signerAt(rpcUrl = anvil.url, priceMax = 10n * gwei) {
+async function signerAt(priceMax = 10n * gwei, by: Partial<SignerOptions> = { unlocked: account }) {
   const rpc = rpcEndpoint(anvil.url, 0, 10_000);
-  const signer = await openSigner({ ...nobody, unlocked: account }, { rpc, rpcUrl, priceMax });
+  const signer = await openSigner({ ...nobody, ...by }, { rpc, priceMax });
   if (signer === null) throw new Error("nobody signs");
   const send = () => carryOut(rpc, [step], { signer, tell: () => undefined }).then(() => "sent");
   return { send };
 }
+
+/** The account of `importKeystore`. */
+const secondAccount = async () => (await anvil.rpc<readonly Address[]>("eth_accounts"))[1];
 
 const payMyself = () =>
   anvil.rpc("eth_sendTransaction", [{ from: account, to: account, value: "0x1" }]);
@@ -56,37 +56,27 @@ test("an account with a transaction under way is not used: it may be the same on
 });
 
 test("no more is bid than was shown", async () => {
-  const { send } = await signerAt(anvil.url, 1n);
+  const { send } = await signerAt(1n);
   await expect(send()).rejects.toThrow(/^cannot pay: .*fee/);
 });
 
-test("of the endpoint's URL an error has the host alone", async () => {
-  const server = createServer((request, response) => {
-    response
-      .writeHead(401)
-      .end(`no such key: ${request.url}, ${decodeURIComponent(request.url ?? "")}`);
-  }).listen(0, "127.0.0.1");
-  await once(server, "listening");
-  onTestFinished(() => void server.close());
-  const { port } = server.address() as AddressInfo;
-  const secrets = ["operator", "pass%40word", "pass@word", "k3y", "path%40of-a-secret", "path@of"];
-  const [user, password, , short, long] = secrets;
-  const refused = async (url: string) => {
-    const reason = await (await signerAt(url)).send().catch((error: Error) => error.message);
-    expect(secrets.filter((secret) => reason.includes(secret))).toEqual([]);
-    return reason;
-  };
-  expect(await refused(`http://${user}:${password}@127.0.0.1:${port}/v2/${long}`)).toMatch(/401/);
-  expect(await refused(`http://${user}:${password}@127.0.0.1:1/v2/${short}`)).toMatch(
-    /127.0.0.1:1/,
-  );
+test("a keystore signs each transaction as it was planned, and one after the other", async () => {
+  const { options } = await importKeystore(await temporaryDir());
+  const [, keystore = "", , passwordFile = ""] = options;
+  const { send } = await signerAt(10n * gwei, { keystore, passwordFile });
+  expect([await send(), await send()]).toEqual(["sent", "sent"]);
+  expect(await anvil.rpc("eth_getBlockByNumber", ["latest", true])).toMatchObject({
+    transactions: [{ to: wallet, value: "0x1", nonce: "0x1", maxFeePerGas: "0x2540be400" }],
+  });
+  await anvil.rpc("eth_sendTransaction", [{ from: await secondAccount(), to: wallet }]);
+  await expect(send()).rejects.toThrow("cannot pay: the account has sent something else meanwhile");
 });
 
 test.each<Partial<SignerOptions>>([
   { account: "operator", ledger: true },
   { unlocked: wallet, calldata: true },
 ])("%j is refused: one signs", async (both) => {
-  const chain = { rpc: rpcEndpoint(anvil.url, 0, 10_000), rpcUrl: anvil.url, priceMax: gwei };
+  const chain = { rpc: rpcEndpoint(anvil.url, 0, 10_000), priceMax: gwei };
   await expect(openSigner({ ...nobody, ...both }, chain)).rejects.toThrow(
     / and --\w+: expected one/,
   );
@@ -105,20 +95,16 @@ test("without a terminal to ask for a password, the option for it is named", asy
 });
 
 test("a keystore signs typed data as the chain does for the same account", async () => {
-  const [, second] = await anvil.rpc<readonly Address[]>("eth_accounts");
   const { options } = await importKeystore(await temporaryDir());
   const [, keystore = "", , passwordFile = ""] = options;
   const governor = { chainId: 31_337, governor: wallet };
   const vote = { proposal: `${2n ** 256n - 1n}`, side: "for", voter: account, nonce: "0" } as const;
   const rpc = rpcEndpoint(anvil.url, 0, 10_000);
   const signedBy = async (by: Partial<SignerOptions>) => {
-    const signer = await openSigner(
-      { ...nobody, ...by },
-      { rpc, rpcUrl: anvil.url, priceMax: gwei },
-    );
+    const signer = await openSigner({ ...nobody, ...by }, { rpc, priceMax: gwei });
     return await signer?.signTyped(ballotToSign(governor, vote));
   };
   const signed = await signedBy({ keystore, passwordFile });
   expect(signed).toMatch(/^0x[0-9a-f]{130}$/);
-  expect(signed).toBe(await signedBy({ unlocked: second as Address }));
+  expect(signed).toBe(await signedBy({ unlocked: (await secondAccount()) as Address }));
 });

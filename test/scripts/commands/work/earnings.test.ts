@@ -18,7 +18,11 @@ const job = {
 };
 
 /** @param version the version that the contract reports */
-async function toldOf(its: object, balance = 0n, version = "0x2"): Promise<readonly string[]> {
+async function toldOf(
+  its: object,
+  balance = 0n,
+  version = `0x${"2".padStart(64, "0")}`,
+): Promise<readonly string[]> {
   const told: string[] = [];
   const market = {
     address: worker,

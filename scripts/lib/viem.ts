@@ -1,0 +1,108 @@
+/**
+ * viem's actions, for commands that talk to a chain from outside a node.
+ *
+ * Requests go through an `Endpoint`, which limits answers and keeps API keys out of messages, and its errors come back
+ * unchanged. viem is loaded at the first action, as that takes longer than the start of most commands.
+ */
+import { setTimeout as pause } from "node:timers/promises";
+import type { Hash, PublicActions, TransactionReceipt, WalletActions } from "viem";
+import { type Endpoint, kindOf, RpcRefusal } from "../../node/src/chain/endpoints/rpc.ts";
+import { ChainError, unreachable } from "../../node/src/chain/errors.ts";
+
+export type Actions = Pick<PublicActions & WalletActions, (typeof actionNames)[number]>;
+
+const actionNames = [
+  "call",
+  "estimateGas",
+  "getAddresses",
+  "getBalance",
+  "getBlock",
+  "getChainId",
+  "getCode",
+  "getGasPrice",
+  "getTransactionCount",
+  "getTransactionReceipt",
+  "readContract",
+  "sendTransaction",
+  "signMessage",
+  "signTypedData",
+] as const;
+
+/** Each action throws RpcRefusal, or ChainError if there is no answer that can be read. */
+export function viemAt(rpc: Endpoint): Actions {
+  const actions = actionNames.map((name) => [name, (given: never) => run(rpc, name, given)]);
+  return Object.fromEntries(actions) as Actions;
+}
+
+async function run(rpc: Endpoint, name: keyof Actions, given: never): Promise<unknown> {
+  const viem = await import("viem");
+  let method: string | null = null;
+  const request = (asked: { readonly method: string; readonly params?: readonly unknown[] }) => {
+    method = asked.method;
+    return rpc.call(method, asked.params ?? []);
+  };
+  // viem tries these two on the chance that an endpoint has them. Without them, all endpoints are asked the same.
+  const methods = { exclude: ["eth_fillTransaction", "wallet_sendTransaction"] };
+  const transport = viem.custom({ request }, { methods, retryCount: 0 });
+  // With `ccipRead`, a contract or an endpoint could have this machine fetch any URL.
+  const client = viem.createClient({ transport, ccipRead: false });
+  const actions: Actions = { ...viem.publicActions(client), ...viem.walletActions(client) };
+  const action: (given: never) => Promise<unknown> = actions[name];
+  return await action(given).catch((error: Error) => {
+    const causes = causesOf(error);
+    const own = causes.find((cause) => cause instanceof RpcRefusal || cause instanceof ChainError);
+    if (own !== undefined) throw own;
+    if (method !== null && name !== "sendTransaction") {
+      throw unreachable(`${rpc.name}: the answer to ${method} cannot be read`, { cause: error });
+    }
+    // The arguments or the signer are at fault. viem's long message would repeat the whole transaction.
+    const first = causes.at(-1) ?? error;
+    throw first instanceof viem.BaseError ? new Error(first.shortMessage, { cause: error }) : first;
+  });
+}
+
+/** The error, its cause, and so on. */
+function causesOf(error: unknown): readonly Error[] {
+  return error instanceof Error ? [error, ...causesOf(error.cause)] : [];
+}
+
+/**
+ * Whether `readContract` failed because the contract lacks the function, or the address lacks a contract. An endpoint
+ * that is over its limit or out of order says nothing about that.
+ */
+export function lacksFunction(error: unknown): boolean {
+  return causesOf(error).some(
+    (cause) =>
+      cause.name === "AbiDecodingZeroDataError" ||
+      (cause instanceof RpcRefusal && kindOf(cause) === "answer"),
+  );
+}
+
+/** For `catch`, after `readContract`. @throws any other error */
+export function nullIfLacking(error: unknown): null {
+  if (lacksFunction(error)) return null;
+  throw error;
+}
+
+const pollMs = { first: 50, most: 2_000 } as const;
+
+/**
+ * Waits for a transaction's receipt. Unlike viem's `waitForTransactionReceipt`, it goes on after an error: endpoints
+ * refuse receipts while they index or are over their limit, and the transaction is mined all the same.
+ *
+ * @returns null if there is none in time
+ */
+export async function receiptOf(
+  rpc: Endpoint,
+  hash: Hash,
+  timeoutMs: number,
+): Promise<TransactionReceipt | null> {
+  const endMs = performance.now() + timeoutMs;
+  for (let waitMs: number = pollMs.first; ; waitMs = Math.min(2 * waitMs, pollMs.most)) {
+    const receipt = await viemAt(rpc)
+      .getTransactionReceipt({ hash })
+      .catch(() => null);
+    if (receipt !== null || performance.now() >= endMs) return receipt;
+    await pause(waitMs);
+  }
+}

@@ -1,0 +1,68 @@
+/** What commands get from viem when an endpoint refuses, fails or answers nonsense. */
+import { encodeErrorResult, parseAbi } from "viem";
+import { expect, test } from "vitest";
+import { type Endpoint, RpcRefusal } from "../../../node/src/chain/endpoints/rpc.ts";
+import { unreachable } from "../../../node/src/chain/errors.ts";
+import { kmsReader } from "../../../scripts/commands/deploy/kms.ts";
+import { hasVersion } from "../../../scripts/commands/job/book.ts";
+import { receiptOf, viemAt } from "../../../scripts/lib/viem.ts";
+
+const address = `0x${"a1".repeat(20)}` as const;
+const hash = `0x${"b2".repeat(32)}` as const;
+const abi = parseAbi([
+  "function count() view returns (uint256)",
+  "error OffchainLookup(address sender, string[] urls, bytes data, bytes4 callback, bytes extra)",
+]);
+const overLimit = new RpcRefusal(-32_005, "daily request count exceeded", null);
+const reverted = new RpcRefusal(3, "execution reverted", "0x");
+
+/** Gives one answer for each call, and throws those that are errors. */
+function answering(...answers: unknown[]): Endpoint {
+  return {
+    name: "rpc 1",
+    async call() {
+      const answer = answers.shift();
+      if (answer instanceof Error) throw answer;
+      return answer;
+    },
+  };
+}
+
+const count = (rpc: Endpoint) => viemAt(rpc).readContract({ address, abi, functionName: "count" });
+
+test.each([overLimit, reverted, unreachable("no answer in 10 ms")])(
+  "the endpoint's own error comes back, without another try: $message",
+  async (error) => {
+    await expect(count(answering(error, hash))).rejects.toBe(error);
+    await expect(viemAt(answering(error, "0x1")).getGasPrice()).rejects.toBe(error);
+  },
+);
+
+test.each([null, "many", {}])("the answer %j is refused with the method's name", async (answer) => {
+  await expect(viemAt(answering(answer)).getGasPrice()).rejects.toThrow(
+    "rpc 1: the answer to eth_gasPrice cannot be read",
+  );
+  await expect(count(answering(answer))).rejects.toThrow("the answer to eth_call cannot be read");
+});
+
+test("a contract that asks for a URL to be fetched has only refused", async () => {
+  const args = [address, ["data:,0x00"], "0x", "0x00000000", "0x"] as const;
+  const data = encodeErrorResult({ abi, errorName: "OffchainLookup", args });
+  const refusal = Object.assign(new RpcRefusal(3, "execution reverted", data), { data });
+  await expect(count(answering(refusal, hash))).rejects.toBe(refusal);
+});
+
+test("an endpoint over its limit is not taken for a contract that lacks a function", async () => {
+  expect(await hasVersion(answering(reverted), address)).toBe(false);
+  expect(await hasVersion(answering("0x"), address)).toBe(false);
+  await expect(hasVersion(answering(overLimit), address)).rejects.toBe(overLimit);
+  await expect(kmsReader(answering("0x"), address).root()).rejects.toThrow("is not dstack's KMS");
+  await expect(kmsReader(answering(overLimit), address).root()).rejects.toBe(overLimit);
+});
+
+test("a receipt is awaited beyond an endpoint's errors, until the time is over", async () => {
+  const indexing = new RpcRefusal(-32_000, "transaction indexing is in progress", null);
+  const rpc = answering(indexing, null, { status: "0x1", logs: [] });
+  expect(await receiptOf(rpc, hash, 60_000)).toMatchObject({ status: "success" });
+  expect(await receiptOf(answering(null), hash, 0)).toBeNull();
+});
