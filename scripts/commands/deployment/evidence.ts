@@ -10,7 +10,7 @@ import { randomBytes } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
 import { z } from "zod";
 import { memberWord } from "../../../node/src/framework/memberWord.ts";
-import { templateHash } from "../../../node/src/services/deployments/member/container.ts";
+import { templateHash } from "../../../node/src/services/deployments/member/containerConfig.ts";
 import { keptSpec } from "../../../node/src/services/deployments/spec.ts";
 import { reasonOf } from "../../lib/failure.ts";
 import { readJson } from "../../lib/readJson.ts";

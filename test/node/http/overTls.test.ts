@@ -3,7 +3,7 @@ import { beforeAll } from "vitest";
 import { createTlsIdentity } from "../../../node/src/transport/identity.ts";
 import { host, speak } from "./wire.ts";
 import "./closing.test.ts";
-import "./load/connections.test.ts";
+import "./load/slowReaders.test.ts";
 import "./server.test.ts";
 import "./load/shed.test.ts";
 

@@ -1,9 +1,9 @@
 /** A gRPC call with several messages: a watch, a lease that is kept alive, a snapshot. */
 import { decode, encodeView } from "../../commands/etcd/wire.ts";
 import { listen, pause, resume, type Stream } from "../http2/stream.ts";
+import { canceled, countCall } from "./callMetrics.ts";
 import { LazySignal } from "./callSignal.ts";
 import { type Failure, failureOf } from "./context.ts";
-import { canceled, countCall } from "./counted.ts";
 import type { Admitted, GrpcOptions, OpenedCall } from "./grpc.ts";
 import { countReceived, replyEnd, replyHead, sendMessage } from "./grpcReply.ts";
 import { createMessageReader } from "./messages.ts";

@@ -12,9 +12,9 @@ import {
   waitingBytesOf,
 } from "../http2/stream.ts";
 import type { Taker } from "./answerRoom.ts";
+import { canceled, countCall } from "./callMetrics.ts";
 import { LazySignal } from "./callSignal.ts";
 import { type Call, failureOf } from "./context.ts";
-import { canceled, countCall } from "./counted.ts";
 import type { Admitted, GrpcOptions } from "./grpc.ts";
 import { countReceived, type Line, replyEnd, replyOnce } from "./grpcReply.ts";
 import { createMessageReader, isOneMessage, type Reader } from "./messages.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { loginOf } from "../../../../node/src/services/deployments/member/sealed.ts";
+import { loginOf } from "../../../../node/src/services/deployments/member/openSecrets.ts";
 import { loginOwner, registryOf } from "../../../../node/src/services/deployments/registry.ts";
 import { deploymentSpec } from "../../../../node/src/services/deployments/spec.ts";
 import type { Deployment } from "../../../../node/src/services/deployments/tables.ts";

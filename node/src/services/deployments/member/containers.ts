@@ -4,7 +4,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import type { Template } from "../spec.ts";
 import type { Replica } from "../tables.ts";
 import { urlFor } from "../urls.ts";
-import { containerFor, templateHash } from "./container.ts";
+import { containerFor, templateHash } from "./containerConfig.ts";
 import { type Engine, EngineError, unframed } from "./engine.ts";
 import type { Machine } from "./machine.ts";
 import { type Networks, unless } from "./networks.ts";

@@ -23,13 +23,13 @@ import { type Boot, createBoot } from "./boot.ts";
 import { listContainers, removeContainer, type WorkloadHost } from "./containers.ts";
 import { findWorkloadHost } from "./findWorkloadHost.ts";
 import { nowMs } from "./guard.ts";
-import { createGuarded } from "./guarded.ts";
 import { resolveImage } from "./image.ts";
 import { createLastHeard } from "./lastHeard.ts";
 import { oneAtATime } from "./oneAtATime.ts";
+import { envOf, loginOf } from "./openSecrets.ts";
 import { pendingReports, pendingWithoutEngine } from "./pendingReports.ts";
 import { type Keeper, keepReplica, shortened } from "./replica.ts";
-import { envOf, loginOf } from "./sealed.ts";
+import { createGuarded } from "./startGuard.ts";
 
 type MemberContext = At<typeof books>;
 

@@ -6,7 +6,7 @@ import { knownIn } from "../changes.ts";
 import { replicasOf } from "../placement.ts";
 import { type books, nameOf } from "../tables.ts";
 import { containerOf } from "../views.ts";
-import { templateHash } from "./container.ts";
+import { templateHash } from "./containerConfig.ts";
 import { findContainer, listContainers, logsOf, type WorkloadHost } from "./containers.ts";
 import { findWorkloadHost } from "./findWorkloadHost.ts";
 import { digestsOf } from "./image.ts";

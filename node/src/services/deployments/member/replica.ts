@@ -21,8 +21,8 @@ import {
   type WorkloadHost,
 } from "./containers.ts";
 import { EngineError } from "./engine.ts";
-import type { Guarded } from "./guarded.ts";
 import { bringImage } from "./image.ts";
+import type { Guarded } from "./startGuard.ts";
 import { type Said, watch } from "./watch.ts";
 import { type Asking, openWorkloadSocket, type WorkloadSocket } from "./workloadSocket.ts";
 

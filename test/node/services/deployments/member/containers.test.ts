@@ -2,7 +2,7 @@ import { mkdtemp, rm, stat } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { templateHash } from "../../../../../node/src/services/deployments/member/container.ts";
+import { templateHash } from "../../../../../node/src/services/deployments/member/containerConfig.ts";
 import {
   type Container,
   listContainers,

@@ -16,7 +16,7 @@ import {
   program,
   role,
 } from "../../../../../node/src/services/deployments/member/guard.ts";
-import { flags } from "../../../../../node/src/services/deployments/member/guarded.ts";
+import { flags } from "../../../../../node/src/services/deployments/member/startGuard.ts";
 
 const label = "dstack-cluster.node=1";
 const patience = { timeout: 20_000, interval: 50 };

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { canceled, countCall, countFromZero } from "../../../../node/src/http/etcd/counted.ts";
+import { canceled, countCall, countFromZero } from "../../../../node/src/http/etcd/callMetrics.ts";
 import { createMetrics } from "../../../../node/src/telemetry/metrics.ts";
 
 const put = 'grpc_type="unary",grpc_service="etcdserverpb.KV",grpc_method="Put"';

@@ -10,7 +10,7 @@ import {
   nowMs,
   role,
 } from "../../../../../node/src/services/deployments/member/guard.ts";
-import { createGuarded } from "../../../../../node/src/services/deployments/member/guarded.ts";
+import { createGuarded } from "../../../../../node/src/services/deployments/member/startGuard.ts";
 
 test("the first guard of a machine leaves its image for all that follow", async () => {
   let images = 0;

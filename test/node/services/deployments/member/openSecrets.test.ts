@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { envOf } from "../../../../../node/src/services/deployments/member/sealed.ts";
+import { envOf } from "../../../../../node/src/services/deployments/member/openSecrets.ts";
 import { deploymentSpec } from "../../../../../node/src/services/deployments/spec.ts";
 import type { Deployment } from "../../../../../node/src/services/deployments/tables.ts";
 import { type Env, envKey, sealEnv } from "../../../../../node/src/services/sealedEnv.ts";
