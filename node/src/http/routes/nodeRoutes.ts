@@ -39,17 +39,22 @@ export const nodeRoutes: readonly Endpoint[] = [
     about: "this node and its view of the cluster",
     handle: status,
   },
-  { method: "GET", path: "/members", about: "the roster, as this node sees it", handle: members },
+  {
+    method: "GET",
+    path: "/members",
+    about: "the members, as this node sees them",
+    handle: members,
+  },
   {
     method: "GET",
     path: "/peers",
-    about: "how well this node reaches each other member, and what they said to one another",
+    about: "latency and traffic between this node and each other member",
     handle: peers,
   },
   {
     method: "GET",
     path: "/peers/stats",
-    about: "the same, summed",
+    about: "latency and traffic, summed over all members",
     handle: ({ service }) => answerJson(summed(service.peers())),
   },
   {
@@ -62,21 +67,22 @@ export const nodeRoutes: readonly Endpoint[] = [
   {
     method: "GET",
     path: "/receipts/{index}",
-    about: "proves an entry to whoever knows the contract's roster",
+    about:
+      "proves an entry; 404 receipt.notYet until a checkpoint covers it, 410 receipt.compacted once only the snapshot holds it",
     handle: receipt,
   },
   {
     method: "GET",
     path: "/proof",
-    about: "proves what a key holds to whoever knows the contract's roster; ?key=",
-    query: { key: "of the store; bytes that are no text as `%ff`" },
+    about: "proves what a key holds; ?key=",
+    query: { key: "a key of the store; write bytes that are not text as `%ff`" },
     handle: proof,
   },
   { method: "GET", path: "/health", about: "200 while in touch with the cluster", handle: health },
   {
     method: "GET",
     path: "/attestation",
-    about: "what proves this node; ?nonce=hex",
+    about: "this node's quote, and all that is needed to verify it; ?nonce=hex",
     query: { nonce: "up to 32 bytes of hex, which the quote then holds" },
     handle: attestation,
   },
@@ -99,11 +105,11 @@ export const nodeRoutes: readonly Endpoint[] = [
     handle: admission,
   },
   { method: "GET", path: "/metrics", about: "for Prometheus", type: "text/plain", handle: metrics },
-  { method: "GET", path: "/openapi.json", about: "all of this as OpenAPI 3.1", handle: openapi },
+  { method: "GET", path: "/openapi.json", about: "all routes as OpenAPI 3.1", handle: openapi },
   {
     method: "GET",
     path: "/docs",
-    about: "the same, to read and to try out",
+    about: "all routes, to read and to try out",
     type: "text/html",
     handle: swaggerUi,
   },
@@ -117,14 +123,15 @@ export const nodeRoutes: readonly Endpoint[] = [
   {
     method: "GET",
     path: "/docs/{file}",
-    about: "what this page loads",
+    about: "the files that /docs loads",
     type: "*/*",
     handle: (_parts, { req }) => docsFile(req.param("file") ?? "", req.header("if-none-match")),
   },
   {
     method: "GET",
     path: livePath,
-    about: "what the console shows, and why a part of it is null; over a WebSocket, once a second",
+    about:
+      "the console's data, with the reason for each part that is null; over a WebSocket, once a second",
     handle: live,
   },
   {

@@ -53,7 +53,7 @@ function clear(c: Omit<TimerContext<typeof books, unknown>, "input">): void {
 export const benchmark = base
   .query(
     "GET /api/v1/benchmark",
-    { open: true, about: "the benchmark that goes on, and the figures of the last one" },
+    { open: true, about: "the running benchmark, and the figures of the last one" },
     ({ current, last }) => {
       const { id, member, startedMs } = current.get() ?? {};
       const running = id === undefined ? null : { id, member, startedMs };
@@ -62,7 +62,9 @@ export const benchmark = base
   )
   .raw(
     "POST /api/v1/benchmark/start",
-    { about: `this member writes and reads for ${lastsMs / 1_000} seconds at the most` },
+    {
+      about: `writes and reads for up to ${lastsMs / 1_000} seconds, then deletes its keys; 409 while another one runs`,
+    },
     async ({ refuse }, at) => {
       const id = randomUUID();
       try {
@@ -80,7 +82,7 @@ export const benchmark = base
   )
   .command(
     "POST /api/v1/benchmark/stop",
-    { about: "ends the one that goes on", body: z.strictObject({}).optional() },
+    { about: "stops the running benchmark", body: z.strictObject({}).optional() },
     (c) => {
       const { id = null } = c.current.get() ?? {};
       clear(c);

@@ -32,7 +32,7 @@ export const counter = service(
       return { value: raised, term, index, leader };
     },
   )
-  .query("GET /counter", { about: "its value" }, ({ total, seen }) => ({
+  .query("GET /counter", { about: "the counter's value" }, ({ total, seen }) => ({
     value: total.get() ?? 0,
     ...seen,
   }));

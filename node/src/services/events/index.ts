@@ -73,7 +73,7 @@ export const events = base
   .query(
     "GET /api/v1/events",
     {
-      about: "what contracts told, the newest first; `reverted`: the chain took it back",
+      about: "events of contracts, newest first; `reverted`: the chain took it back",
       query: querySchema,
     },
     ({ sources, chainEvents, query }) => {
@@ -81,12 +81,17 @@ export const events = base
       return select(chainEvents, names, query);
     },
   )
-  .query("GET /api/v1/events/unprocessed", { about: "what services have still to act on" }, (c) =>
-    unprocessed(c),
+  .query(
+    "GET /api/v1/events/unprocessed",
+    {
+      about:
+        "each service's next event, why it failed and when it is retried; `isPassedOver`: skipped as unreadable",
+    },
+    (c) => unprocessed(c),
   )
   .query(
     "GET /api/v1/events/summary/stats",
-    { about: "how far the chain was read, and which members saw another one" },
+    { about: "how far the chain was read, and which members disagree about it" },
     ({ chainTime, chainCursors, alarms }) => ({
       chainTime: chainTime.get() ?? null,
       sources: Object.fromEntries(
@@ -104,12 +109,12 @@ export const events = base
     ({ sources }) =>
       Object.fromEntries([...sources.entries()].map(([name, followed]) => [name, shown(followed)])),
   )
-  .query("GET /api/v1/events/sources/:name", { open, about: "one of them" }, (c) =>
+  .query("GET /api/v1/events/sources/:name", { open, about: "one followed contract" }, (c) =>
     shown(c.sources.get(c.params.name) ?? c.refuse(404, "source.unknown", c.params)),
   )
   .command(
     "PUT /api/v1/events/sources/:name",
-    { about: "has a contract followed, by its address and ABI", body: declared },
+    { about: "follows a contract, given its address and ABI", body: declared },
     (c) => {
       const { name } = c.params;
       if (!nameShape.test(name)) {
@@ -133,7 +138,7 @@ export const events = base
   )
   .command(
     "DELETE /api/v1/events/sources/:name",
-    { about: "follows it no more, and forgets its events" },
+    { about: "stops following a contract, and forgets its events" },
     (c) => {
       const { name } = c.params;
       if (name === membership) {

@@ -30,6 +30,6 @@ export const flags = service("flags", {
       return changed;
     },
   )
-  .command("DELETE /flags/:name", { about: "forgets a flag" }, ({ flags, params, refuse }) => {
+  .command("DELETE /flags/:name", { about: "deletes a flag" }, ({ flags, params, refuse }) => {
     if (!flags.delete(params.name)) refuse(404, "flag.unknown", { name: params.name });
   });

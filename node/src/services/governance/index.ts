@@ -83,7 +83,7 @@ export const governance = withCallsToSign(base)
     {
       open,
       about:
-        "supply, stakes, what they were paid, and the numbers that the cluster follows; null: it follows no such contract",
+        "supply, stakes, rewards and parameters (JOB_FEE_BASIS_POINTS: hundredths of a percent); null where no such contract is followed",
     },
     (c) => {
       const { earnedPerUnit: _earned, ...stakes } = totalsIn(c);
@@ -122,7 +122,7 @@ export const governance = withCallsToSign(base)
     {
       open,
       about:
-        "the start of 100 proposals: first what is not decided or done yet, by its votes, then the newest",
+        "100 proposals: unfinished ones by votes, then the newest. `isCut`: the text is shortened; `phase`: the Governor's state; `quorum`: needed from votes for and abstentions together",
     },
     (c) =>
       (isFollowed(c, "governor") ? [...c.proposals.entries()] : [])
@@ -132,7 +132,7 @@ export const governance = withCallsToSign(base)
   )
   .query(
     "GET /api/v1/governance/proposals/:id",
-    { open, about: "all of one proposal, with the 500 heaviest votes" },
+    { open, about: "one whole proposal, with the 500 heaviest votes" },
     (c) => {
       const { id } = c.params;
       const known = isFollowed(c, "governor") ? c.proposals.get(id) : undefined;

@@ -65,6 +65,9 @@ const one = z.strictObject({ proposal: whole });
 /** Open, because anyone may see what they could sign. */
 const open = true;
 
+const unsigned = "{chainId, toSign}: transactions for your own wallet, to";
+const late = "409 proposal.phase if it is past that step";
+
 export function withCallsToSign<Calls>(base: Service<typeof books, Calls>) {
   return withVotes(withStakes(withSteps(base)));
 }
@@ -73,12 +76,12 @@ function withSteps<Calls>(base: Service<typeof books, Calls>) {
   return base
     .query(
       "POST /api/v1/governance/queue",
-      { open, about: "what anyone signs to queue a proposal that has succeeded", body: one },
+      { open, about: `${unsigned} queue a proposal that succeeded; ${late}`, body: one },
       (c) => carry(c, "queue"),
     )
     .query(
       "POST /api/v1/governance/execute",
-      { open, about: "what anyone signs to have a queued one done, after its delay", body: one },
+      { open, about: `${unsigned} execute a proposal after its delay; ${late}`, body: one },
       (c) => carry(c, "execute"),
     );
 }
@@ -87,7 +90,7 @@ function withStakes<Calls>(base: Service<typeof books, Calls>) {
   return base
     .query(
       "POST /api/v1/governance/stake",
-      { open, about: "what a wallet signs to stake; in the token's smallest unit", body: amount },
+      { open, about: `${unsigned} stake an amount, in the token's smallest unit`, body: amount },
       (c) => {
         const [value, staking] = [BigInt(c.body.amount), contractOf(c, "staking")];
         return toSign(c, [
@@ -98,7 +101,7 @@ function withStakes<Calls>(base: Service<typeof books, Calls>) {
     )
     .query(
       "POST /api/v1/governance/unstake",
-      { open, about: "what it signs to have a stake cool down", body: amount },
+      { open, about: `${unsigned} begin a stake's cooldown`, body: amount },
       (c) => {
         const data = AbiFunction.encodeData(unstake, [BigInt(c.body.amount)]);
         return toSign(c, [[contractOf(c, "staking"), data]]);
@@ -106,14 +109,14 @@ function withStakes<Calls>(base: Service<typeof books, Calls>) {
     )
     .query(
       "POST /api/v1/governance/withdraw",
-      { open, about: "what it signs to take back what has cooled down", body: nothing },
+      { open, about: `${unsigned} withdraw a stake after its cooldown`, body: nothing },
       (c) => toSign(c, [[contractOf(c, "staking"), AbiFunction.encodeData(withdraw)]]),
     )
     .query(
       "POST /api/v1/governance/claim",
       {
         open,
-        about: "what anyone signs to have an account paid its stake's reward",
+        about: `${unsigned} pay out an account's staking reward`,
         body: z.strictObject({ account: address }),
       },
       (c) => {
@@ -129,8 +132,7 @@ function withVotes<Calls>(base: Service<typeof books, Calls>) {
       "POST /api/v1/governance/vote",
       {
         open,
-        about:
-          "what it signs to vote on a proposal; with `voter` and `nonce` also `typedData`, a ballot that anybody can bring",
+        about: `${unsigned} vote; ${late}. With voter and nonce (the governor's nonces(voter)) also typedData: once signed, anybody can submit it by castVoteBySig`,
         body: z
           .strictObject({
             proposal: whole,
@@ -165,7 +167,7 @@ function withVotes<Calls>(base: Service<typeof books, Calls>) {
       "POST /api/v1/governance/proposals",
       {
         open,
-        about: "what it signs to propose calls of the cluster's timelock",
+        about: `${unsigned} propose calls of the cluster's timelock; it names its proposer, so that nobody else can submit it first`,
         body: z.strictObject({
           /** The signer. Only it can propose this; with older governors others could, and then cancel it. */
           proposer: address,

@@ -41,7 +41,7 @@ export const jobs = base
   .command(
     "POST /api/v1/jobs",
     // Not open, because it costs nothing, but takes room. Strangers pay on the chain.
-    { about: "has a job done without money", body: complete(description.extend(spoken)) },
+    { about: "posts a job without a reward", body: complete(description.extend(spoken)) },
     (c) => {
       const { by: _by, nonce: _nonce, signature: _signature, ...fields } = c.body;
       const job = create(c, speakerOf(c), fields);
@@ -50,16 +50,16 @@ export const jobs = base
   )
   .query(
     "GET /api/v1/jobs",
-    { open, about: "jobs in the order of their coming", query: wanted },
+    { open, about: "jobs in the order of their creation", query: wanted },
     (c) => listed(c, c.query),
   )
   .watch("GET /api/v1/jobs/live", ({ history }) => newsOf(history), {
     open,
-    about: "what happens to jobs from now on, as a stream",
+    about: "a stream of all jobs' events from now on",
   })
   .query(
     "GET /api/v1/workers/:address/jobs",
-    { open, about: "what a worker has, had, or failed at", query: z.object(page) },
+    { open, about: "a worker's current, finished and failed jobs", query: z.object(page) },
     function* (c) {
       const worker = c.params.address.toLowerCase();
       const page = yield* listed(c, { ...c.query, worker });
@@ -72,7 +72,8 @@ export const jobs = base
     "GET /api/v1/jobs/available",
     {
       open,
-      about: "what is offered to a worker, and then what it may claim; of nobody, all that is open",
+      about:
+        "jobs offered to a worker, then others that it may claim; without a worker, all open jobs",
       query: z.object({ worker: address.optional(), limit: page.limit }),
     },
     function* (c) {
@@ -86,7 +87,7 @@ export const jobs = base
   )
   .query(
     "GET /api/v1/jobs/stats/overview",
-    { open, about: "what their history comes to", returns: overview },
+    { open, about: "totals over all jobs", returns: overview },
     (c) => ({
       ...overviewOf(c.totals.get() ?? noTotals),
       ...amountsOf(c),
@@ -97,7 +98,7 @@ export const jobs = base
   .command(
     "POST /api/v1/jobs/plan",
     {
-      about: "who would get which job now, by another strategy: nothing is changed",
+      about: "a dry run: which worker would get which job under another strategy",
       body: z
         .strictObject({
           strategy: z.enum(["spread", "binpack", "trust", "cost", "pareto"]).optional(),
@@ -112,11 +113,11 @@ export const jobs = base
   .query("GET /api/v1/jobs/:id", { open, about: "one job" }, (c) =>
     viewOf(c, c.jobs.get(c.params.id) ?? c.refuse(404, "job.unknown")),
   )
-  .query("GET /api/v1/jobs/:id/events", { open, about: "all that happened to it" }, (c) => {
+  .query("GET /api/v1/jobs/:id/events", { open, about: "a job's history" }, (c) => {
     if (!c.jobs.has(c.params.id)) c.refuse(404, "job.unknown");
     return [...c.history.entries(`${c.params.id}/`)].map(([, row]) => row);
   })
-  .query("GET /api/v1/jobs/:id/output", { open, about: "what the work said, as text" }, (c) => {
+  .query("GET /api/v1/jobs/:id/output", { open, about: "a job's output, as text" }, (c) => {
     const detail = "there is none: expected a job whose result was submitted with its output";
     return { output: c.outputs.get(c.params.id) ?? c.refuse(404, "output.none", { detail }) };
   })
@@ -124,7 +125,7 @@ export const jobs = base
     "POST /api/v1/jobs/:id/description",
     {
       open,
-      about: "brings the description of a job that was funded on the chain; anyone may",
+      about: "supplies the description of a job that was funded on the chain; open to anyone",
       body: complete(description.extend(z.object(spoken).partial().shape)),
     },
     (c) => {
@@ -137,7 +138,7 @@ export const jobs = base
     "POST /api/v1/jobs/:id/assign",
     {
       open,
-      about: "offers it to a worker of the creator's choice",
+      about: "offers the job to a worker of the creator's choice",
       body: says({ worker: address }),
     },
     (c) => {
@@ -150,7 +151,7 @@ export const jobs = base
   )
   .command(
     "POST /api/v1/jobs/:id/claim",
-    { open, about: "takes it; `fence` stands for this claim from now on", body: says({}) },
+    { open, about: "claims the job; later calls name this claim by its `fence`", body: says({}) },
     (c) => {
       const job = claim(c, speakerOf(c));
       return { fence: c.index, leaseMs, job: viewOf(c, job) };
@@ -158,8 +159,8 @@ export const jobs = base
   )
   .raw(
     "GET /api/v1/jobs/env-key",
-    { open, about: "what creators seal `env` to, by X25519, and a member's signature for it" },
-    (_asked, at) => envKey(at, "jobs"),
+    { open, about: "the X25519 key for sealing `env`, signed by a member" },
+    (_request, at) => envKey(at, "jobs"),
   )
   .raw(
     envRoute,
@@ -170,7 +171,7 @@ export const jobs = base
     "POST /api/v1/jobs/:id/heartbeat",
     {
       open,
-      about: "keeps the claim, and says what the creator wants",
+      about: "renews the claim, and returns the creator's instructions",
       body: says({
         fence,
         state: z.enum(["preparing", "running"]).optional(),
@@ -206,7 +207,7 @@ export const jobs = base
     "POST /api/v1/jobs/:id/fail",
     {
       open,
-      about: "says that it did not work",
+      about: "reports that the job failed",
       body: says({ fence, error: z.string().max(4_096) }),
     },
     (c) => {
@@ -218,7 +219,7 @@ export const jobs = base
   )
   .command(
     "POST /api/v1/jobs/:id/release",
-    { open, about: "gives it back: others have it before this worker", body: says({ fence }) },
+    { open, about: "releases the job; other workers are offered it first", body: says({ fence }) },
     (c) => {
       const by = speakerOf(c);
       const job = moved(c, heldBy(c, by, c.body.fence), { kind: "released" }, by);
@@ -227,7 +228,7 @@ export const jobs = base
   )
   .command(
     "POST /api/v1/jobs/:id/confirm",
-    { open, about: "has the worker paid", body: says({ quality }) },
+    { open, about: "confirms the result, so that the worker is paid", body: says({ quality }) },
     (c) => {
       const job = createdBy(c, speakerOf(c));
       const event = { kind: "confirmed", quality: c.body.quality } as const;
@@ -238,7 +239,7 @@ export const jobs = base
     "POST /api/v1/jobs/:id/dispute",
     {
       open,
-      about: "leaves it to an arbiter, who is told the reason",
+      about: "disputes the result before an arbiter, with a reason",
       body: says({ quality: quality.optional(), reason: z.string().max(4_096).optional() }),
     },
     (c) => {
@@ -251,7 +252,7 @@ export const jobs = base
   .command(
     "POST /api/v1/jobs/:id/arbitrate",
     {
-      about: "an operator's word in a dispute",
+      about: "an operator decides a dispute",
       body: z.discriminatedUnion("outcome", [
         z.strictObject({ outcome: z.literal("confirmed"), quality: quality.default(50) }),
         z.strictObject({ outcome: z.literal("refunded"), reason: z.string().max(4_096) }),
@@ -267,7 +268,7 @@ export const jobs = base
   )
   .command(
     "POST /api/v1/jobs/:id/cancel",
-    { open, about: "calls it off, unless it was submitted", body: says({}) },
+    { open, about: "cancels the job, unless a result was submitted", body: says({}) },
     (c) => {
       const job = createdBy(c, speakerOf(c));
       const cancelled = moved(c, job, { kind: "cancelled" }, job.creator);
@@ -276,7 +277,7 @@ export const jobs = base
   )
   .command(
     "POST /api/v1/jobs/:id/expire",
-    { open, about: "does what is due of it by the clocks; anyone may ask for it" },
+    { open, about: "applies the job's expired deadlines; open to anyone" },
     (c) => {
       const job = findJob(c);
       return viewOf(c, job);
@@ -286,7 +287,7 @@ export const jobs = base
     "PATCH /api/v1/jobs/:id",
     {
       open,
-      about: "has it wait or go on, or gives it another priority",
+      about: "pauses or resumes the job, or changes its priority",
       body: says({ paused: z.boolean().optional(), priority: z.int().min(0).max(100).optional() }),
     },
     (c) => {

@@ -38,7 +38,7 @@ export function withDevices<Calls>(base: Service<typeof books, Calls>, beat: Bea
     )
     .query(
       "GET /api/v1/devices/stats/overview",
-      { open, about: "how many there are, and the hours that all of them gave" },
+      { open, about: "the number of devices, and their total of hours" },
       ({ workers, given }) => {
         const devices = [...workers.entries()].flatMap(([, device]) =>
           device.whenIdle ? device : [],
@@ -52,19 +52,23 @@ export function withDevices<Calls>(base: Service<typeof books, Calls>, beat: Bea
         };
       },
     )
-    .query("GET /api/v1/devices/:address", { open, about: "one of them" }, (c) =>
+    .query("GET /api/v1/devices/:address", { open, about: "one device" }, (c) =>
       shown(c.given, deviceAt(c)),
     )
     .command(
       "POST /api/v1/devices/:address/heartbeat",
-      { open, about: "is there still, and free for jobs or not", body: beatBody },
+      {
+        open,
+        about: "a device's heartbeat, which says whether it is free for jobs",
+        body: beatBody,
+      },
       (c) => beat(c, ownDevice(c, speakerOf(c)).address, c.body.free),
     )
     .command(
       "DELETE /api/v1/devices/:address",
       {
         open,
-        about: "its owner takes it back: it gets no jobs until it says again that it is free",
+        about: "the owner takes the device back: it gets no jobs until it reports free again",
         body: z.strictObject(spoken),
       },
       (c) => {

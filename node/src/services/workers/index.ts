@@ -127,7 +127,7 @@ export const workers = withDevices(base, beat)
     "POST /api/v1/workers/register",
     {
       open,
-      about: "offers a machine, or says anew what it can",
+      about: "registers a worker, or updates its capabilities",
       body: z.strictObject({
         ...spoken,
         capabilities,
@@ -146,7 +146,7 @@ export const workers = withDevices(base, beat)
     "POST /api/v1/workers/heartbeat",
     {
       open,
-      about: "is there still; a device says whether it is free for jobs",
+      about: "a worker's heartbeat; a device adds whether it is free for jobs",
       body: beatBody,
     },
     (c) => beat(c, speakerOf(c), c.body.free),
@@ -181,7 +181,7 @@ export const workers = withDevices(base, beat)
   )
   .query(
     "GET /api/v1/workers/stats/overview",
-    { open, about: "how many there are, and what they are known for" },
+    { open, about: "the number of workers, and their reputations" },
     ({ workers }) => {
       const all = [...workers.entries()].map(([, worker]) => worker);
       const sum = (amountOf: (worker: Worker) => number) =>
@@ -207,7 +207,7 @@ export const workers = withDevices(base, beat)
     ({ reputation, params }) =>
       [...reputation.entries(`${params.address.toLowerCase()}/`)].map(([, row]) => row),
   )
-  .command("POST /api/v1/workers/:address/verify", { about: "an operator vouches for it" }, (c) => {
+  .command("POST /api/v1/workers/:address/verify", { about: "marks a worker as verified" }, (c) => {
     const known = c.workers.get(c.params.address.toLowerCase());
     planSoon(c);
     const worker = verified(c, known ?? c.refuse(404, "worker.unknown"), operator);
