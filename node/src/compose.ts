@@ -20,6 +20,7 @@ import { newNodeState } from "./runtime/nodeState.ts";
 import { sha256Chain } from "./storage/digest.ts";
 import { openJournal } from "./storage/journal.ts";
 import { watchNode } from "./telemetry/gauges.ts";
+import { withSlots } from "./telemetry/withSlots.ts";
 import { createBootIdentity } from "./transport/identity.ts";
 
 export type Node = {
@@ -35,13 +36,18 @@ const handOverMsMax = 2_000;
  * @throws StorageError, ListenError: what no waiting would mend
  */
 export async function startNode(options: NodeOptions): Promise<Node> {
-  const { config, version, log, metrics } = options;
+  const { config, version, metrics } = options;
   const { tls, tlsKey } = await clientTls(options);
   const identity = await createBootIdentity();
   const { bootKey } = identity;
   const endpoint = hasPlaceholders(config.endpoint) ? null : config.endpoint;
   const startedMs = performance.now();
   const nodeState = newNodeState({ bootKey, endpoint, version, startedMs });
+  const log = withSlots(
+    options.log,
+    () => nodeState.identity?.wallet,
+    (wallet) => nodeState.member?.chainView()?.view.members.find(({ id }) => id === wallet)?.slot,
+  );
   const journal = await openJournal({
     directory: config.dataDir,
     digest: sha256Chain,
@@ -54,6 +60,7 @@ export async function startNode(options: NodeOptions): Promise<Node> {
   const { signal } = ending;
   const parts: NodeParts = {
     ...options,
+    log,
     identity,
     tlsKey,
     journal,

@@ -14,11 +14,13 @@ export type OverviewDetails = {
   readonly contracts: Contracts;
   /** Whether permissions are on. Then nobody may do anything without a token. */
   readonly asksWho: boolean;
+  /** The nodes' slots on the contract, by their URLs. */
+  readonly slots: ReadonlyMap<string, number | null | undefined>;
 };
 
 export function overviewOf(
   cluster: Cluster,
-  { owner, ending, contracts, asksWho }: OverviewDetails,
+  { owner, ending, contracts, asksWho, slots }: OverviewDetails,
 ): string {
   const { rpcUrl, deployment, layout } = cluster;
   const { SERVICES: services = "" } = process.env;
@@ -36,7 +38,7 @@ export function overviewOf(
     ["part", "where", "pid", "log"],
     row("chain", rpcUrl),
     row("simulator", `${nodes.length} sockets`),
-    ...nodes.map(({ name, url }) => row(name, url)),
+    ...nodes.map(({ name, url }) => row(name, `${url}  slot ${slots.get(url) ?? "-"}`)),
   ];
   return [
     "",
