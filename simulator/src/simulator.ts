@@ -37,7 +37,7 @@ export type SimulatorSettings = AppSettings & {
   readonly collateralFaults: readonly CollateralFault[];
 };
 
-/** What others must know about the instances beforehand. Hex has no `0x`, as dstack writes it. */
+/** The facts about the instances that others must know beforehand. Hex has no `0x`, as dstack writes it. */
 export type Identity = {
   /** The account whose signatures a contract must accept, in EIP-55 spelling with `0x`. */
   readonly kmsRoot: string;

@@ -86,7 +86,7 @@ export function readFormerState(bytes: Uint8Array): FormerState | null {
   return isReadWhole(from) ? { count, keys } : null;
 }
 
-/** @param index of the last entry in the snapshot. @returns null when the bytes are not such a snapshot */
+/** @param index the snapshot's last index. @returns null when the bytes are not such a snapshot */
 export function decodeFormer(bytes: Uint8Array, index: number, sha256: Sha256): Store | null {
   const state = readFormerState(bytes);
   if (state === null) return null;

@@ -37,7 +37,7 @@ follow({ onReport, onSilence });
 route();
 
 function onReport(next, origin) {
-  // What this page may reach was decided when it was served, by a node that did not know the members yet.
+  // The addresses that this page may reach were fixed when it was served, by a node that did not know the members yet.
   if (report?.members === null && next.members !== null) location.reload();
   report = next;
   waiting.hidden = true;
@@ -60,7 +60,7 @@ function onSilence() {
   speak("No member answers");
 }
 
-/** For who listens: the headline, when it has changed, and no numbers. */
+/** For screen readers: announces the headline when it changes, without numbers. */
 function speak(text) {
   setText(byId("spoken"), text);
   document.title = `${text} · dstack-cluster`;

@@ -1,4 +1,4 @@
-/** How much the cluster takes: this node measures, and the page shows it, also what somebody else has begun. */
+/** Shows this node's benchmark, even if somebody else started it. */
 import { h, pairs, panel, setText } from "./dom.js";
 import { count } from "./format.js";
 import { change, read } from "./read.js";
@@ -40,7 +40,7 @@ export function benchmark() {
     );
   }
 
-  /** Until it has ended. Its figures come a moment later where it was stopped. */
+  /** Lasts until the benchmark has ended. If it was stopped, its figures come a moment later. */
   async function follow(id) {
     for (let looksAfter = 0; looksAfter < 10; ) {
       await new Promise((resolve) => setTimeout(resolve, lookMs));

@@ -1,4 +1,4 @@
-/** What the contract says beside what the nodes do, and what a rollback of every host could cost. */
+/** Compares the contract with the nodes, and shows how much a rollback of all hosts could lose. */
 import { h, pairs, panel, setText } from "./dom.js";
 import { ago, count, counted, duration } from "./format.js";
 

@@ -1,4 +1,4 @@
-/** Has something run: by its image, or by all that can be said of it. */
+/** The form for a new deployment: an image alone, or a whole specification. */
 import { h, setText } from "./dom.js";
 import { change } from "./read.js";
 
@@ -6,8 +6,8 @@ const example =
   '{"name": "web", "health": {"kind": "http", "port": 8080}, "env": {"LEVEL": "info"}}';
 
 /**
- * @param ask for a yes, where something of that name runs already
- * @param onChange called once it is asked for
+ * @param ask asks for confirmation if a deployment of that name exists
+ * @param onChange called once the request was sent
  */
 export function deployForm({ ask, onChange }) {
   const image = h("input", { required: true, spellcheck: "false", placeholder: "nginx:1.29" });
@@ -48,7 +48,7 @@ export function deployForm({ ask, onChange }) {
     }
   }
 
-  /** What was left empty is not said: it has its default, or stays as it is. */
+  /** Empty fields are not sent: they get their default, or keep their value. */
   function filledIn() {
     const request = {
       image: image.value.trim(),
@@ -81,7 +81,7 @@ export function deployForm({ ask, onChange }) {
   return { element };
 }
 
-/** Of `registry.example/team/web-shop:1.2`, `web-shop`: as `POST /deploy` names it. */
+/** The name that `POST /deploy` gives: `web-shop` for `registry.example/team/web-shop:1.2`. */
 function nameFor(image) {
   const [last] = image.split("/").pop().split(/[:@]/);
   const name = last.toLowerCase().replace(/[^a-z0-9]+/g, "-");

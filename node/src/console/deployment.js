@@ -21,7 +21,7 @@ const columns = {
 };
 
 /**
- * @param ask for a yes, before it ends
+ * @param ask asks for confirmation before the deployment is removed
  * @param onChange called once this page has changed it
  */
 export function deploymentView(name, { ask, onChange }) {
@@ -77,7 +77,7 @@ function isDone({ state, exitCode }, { spec }) {
   return state === "exited" && exitCode === 0 && spec.policy.restart !== "always";
 }
 
-/** Healthy ones of the generation before hide that a release is stuck. */
+/** Healthy replicas of the previous generation would hide that a release is stuck. */
 function releaseOf({ replicas, generation, spec }) {
   const wanted = replicas.filter((replica) => replica.wanted);
   const newest = wanted.filter((replica) => replica.generation === generation).length;
@@ -158,14 +158,14 @@ function changeForm({ title, verb, input: given, shownOf, save, onChange }) {
     element,
     update(deployment) {
       const next = shownOf(deployment);
-      // What somebody types stays.
+      // Do not overwrite what the user is typing.
       if (next !== shown) input.value = next;
       shown = next;
     },
   };
 }
 
-/** Asked for anew once something has changed. */
+/** Fetched again after a change. */
 function pastOf(name) {
   const list = h("ol", { class: "changes" });
   const show = keepList(
@@ -202,7 +202,7 @@ function storyOf(happening) {
   return { key: `${atMs} ${replica} ${story}`, atMs, text: story };
 }
 
-/** Asked for while somebody wants to see them. */
+/** Fetched only while the user has them open. */
 function logsOf(name) {
   const text = h("pre", { tabindex: "0", role: "region", "aria-label": `What ${name} printed` });
   const element = h("details", {}, h("summary", {}, "What they printed last"), text);

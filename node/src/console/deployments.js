@@ -1,4 +1,4 @@
-/** Deployments: what runs where, how it is and what happened last, and the way to change it for who may. */
+/** Deployments: what runs where, how it is and what happened last, and controls for users who may change it. */
 import { deployForm } from "./deploy.js";
 import { deploymentView } from "./deployment.js";
 import { h, keepList, setText } from "./dom.js";
@@ -14,12 +14,12 @@ export function deployments() {
   const element = h("div", {}, title, problem, content.element);
   let members = [];
   let mayChange = true;
-  /** Once it may not even look, asking again would not help. */
+  /** Once the user may not even read, asking again would not help. */
   let mayLook = true;
   let isAsking = false;
 
   async function load() {
-    // Machines are shown of members alone.
+    // Only members' machines are shown.
     if (isAsking || members.length === 0) return;
     isAsking = true;
     try {
@@ -45,7 +45,7 @@ export function deployments() {
   return {
     element,
     open: begin,
-    /** Comes once a second. */
+    /** Called once a second. */
     update(report) {
       members = report.members ?? [];
       if (mayLook && !(element.hidden || document.hidden)) void load();
@@ -55,7 +55,7 @@ export function deployments() {
 
 const isDenial = ({ status }) => status === 401 || status === 403;
 
-/** By a change that comes to nothing. */
+/** Finds out by a change that has no effect. */
 function askWhetherMayChange() {
   const nothing = { image: "any", replicas: 0 };
   return change("POST", "api/v1/deployments/any/plan", nothing).then(

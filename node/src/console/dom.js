@@ -24,13 +24,13 @@ export function setAttribute(element, name, value) {
   else if (element.getAttribute(name) !== String(value)) element.setAttribute(name, String(value));
 }
 
-/** Screen readers and selections notice each write, also of what was there before. */
+/** Screen readers and selections notice each write, even of an unchanged value. */
 export function setText(element, text) {
   if (element.textContent !== text) element.textContent = text;
 }
 
 /**
- * Keeps one child an item, in their order: who reads or has opened one does not lose it.
+ * Keeps one child for each item, in order, so that a user who reads or has opened one does not lose it.
  *
  * @param make called once for each key: gives `{ element, update(item) }`
  */

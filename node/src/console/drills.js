@@ -1,4 +1,4 @@
-/** To try on purpose: another leader, and how many writes the cluster takes. */
+/** Drills: hand over the leadership, and measure how many writes the cluster takes. */
 import { benchmark } from "./benchmark.js";
 import { h, panel, setText } from "./dom.js";
 import { ask } from "./etcd.js";
@@ -28,7 +28,7 @@ function handOver() {
   const about =
     "The leader has the contract name another member. It costs the gas of a transaction, so a member does it once in ten minutes.";
   let members = [];
-  /** When it was asked for, and who led; null: nothing is under way. */
+  /** When the handover was requested, and who led then; null if none is under way. */
   let drill = null;
 
   async function submit(event) {

@@ -33,7 +33,7 @@ export function toBase64(bytes) {
 export const fromBase64 = (text = "") => Uint8Array.from(atob(text), (one) => one.charCodeAt(0));
 export const bytesOf = (text) => new TextEncoder().encode(text);
 
-/** @returns null: it is no text */
+/** @returns null if the bytes are not text */
 export function textOf(bytes) {
   try {
     return new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(bytes);
@@ -42,7 +42,7 @@ export function textOf(bytes) {
   }
 }
 
-/** For people: what is no text as hex, as in the log. */
+/** Shows bytes that are not text as hex, as in the log. */
 export const shownAs = (bytes) =>
   textOf(bytes) ?? `0x${[...bytes].map((byte) => byte.toString(16).padStart(2, "0")).join("")}`;
 
@@ -65,7 +65,7 @@ export function fromPercent(text) {
   );
 }
 
-/** What comes after all keys that begin with `prefix`, as etcd has it; a zero byte: all there are. */
+/** etcd's range end for all keys that begin with `prefix`; a zero byte means all keys. */
 export function endOf(prefix) {
   const last = prefix.findLastIndex((byte) => byte < 0xff);
   if (last < 0) return Uint8Array.of(0);
@@ -77,7 +77,7 @@ export function endOf(prefix) {
 const own = bytesOf("dstack-cluster/");
 
 /**
- * Where to look, from a key on, for those that begin with `prefix`: without the cluster's own, unless it asks for them.
+ * The ranges of keys with `prefix`, from one key on. The cluster's own keys are left out unless the prefix names them.
  *
  * @returns `[from, to]` of each range, in their order
  */

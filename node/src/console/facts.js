@@ -1,4 +1,4 @@
-/** What follows from a report: who leads, who is in touch, how many more may fail. */
+/** Derives facts from a report: who leads, who is in touch, how many more may fail. */
 import { duration, slotList, slotName } from "./format.js";
 
 /** Members report several times a second. */
@@ -6,7 +6,7 @@ const touchMs = 2_000;
 
 export const isHeard = ({ lastHeardMs }) => lastHeardMs !== null && lastHeardMs < touchMs;
 
-/** Heard, and no longer on its way back: it counts for the quorum. */
+/** A member that is heard and has rejoined counts towards the quorum. */
 export const isInTouch = (member) =>
   isHeard(member) && (member.role === "leader" || member.role === "follower");
 
@@ -25,7 +25,7 @@ export function ledSince({ status, mandates }) {
   return first?.timeMs ?? null;
 }
 
-/** Who lags most behind what is committed; null: nobody does. */
+/** The member that lags most behind the commit index; null if none lags. */
 export function slowest(report) {
   const lagging = seated(report).filter(({ lagEntries }) => lagEntries > 0);
   return lagging.sort((a, b) => b.lagEntries - a.lagEntries)[0] ?? null;
@@ -57,7 +57,7 @@ export function headline(report, reports) {
   return { tone: "bad", text: "No leader", more: "nothing is written until one is elected" };
 }
 
-/** The leader by the word of others, where more of them than not name the same. */
+/** The leader that most of the other members report. */
 function leaderElsewhere(status, reports) {
   const named = [...reports.values()].flatMap((one) =>
     one?.health.ok ? (one.status.leader?.slot ?? []) : [],
@@ -106,7 +106,7 @@ export function channelsBy({ status, peers }, reports) {
   return (from, to) => words.get(from.wallet)?.find(({ wallet }) => wallet === to.wallet);
 }
 
-/** What somebody should look at, in sentences. */
+/** Warnings for the operator, as sentences. */
 export function concerns({ status, health, members }) {
   const refused = (members ?? []).filter(({ attestation }) => attestation === "refused");
   return [

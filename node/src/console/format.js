@@ -20,7 +20,7 @@ export function timeOf(ms) {
   return (Math.abs(Date.now() - ms) < dayMs / 2 ? times : days).format(ms);
 }
 
-/** The two largest units at the most: what is longer ago need not be exact. */
+/** Shows at most the two largest units, as long times need not be exact. */
 export function duration(ms) {
   const seconds = Math.floor(Math.max(0, ms) / 1_000);
   if (seconds < 60) return `${seconds} s`;
@@ -34,12 +34,12 @@ export function duration(ms) {
 /** "now", "12 s ago". */
 export const ago = (ms) => (ms < 1_000 ? "now" : `${duration(ms)} ago`);
 
-/** Of a round trip: "0.4 ms", "120 ms". */
+/** The time of a round trip: "0.4 ms", "120 ms". */
 export const latency = (ms) => `${ms < 10 ? ms.toFixed(1) : count(ms)} ms`;
 
 export const slotName = (slot) => `Slot ${slot}`;
 
-/** @param member its wallet, for who is on the contract no more */
+/** @param member its wallet, shown if it is no longer on the contract */
 export const memberName = ({ slot, member }) => (slot === null ? shortOf(member) : slotName(slot));
 
 /** "slot 1", "slots 1 and 2", "slots 0, 1 and 2". */
@@ -49,17 +49,17 @@ export function slotList(given) {
   return `slots ${slots.slice(0, -1).join(", ")} and ${slots.at(-1)}`;
 }
 
-/** Members write their endpoints themselves: null where it is no page. */
+/** Members write their endpoints themselves: null if it is not a web address. */
 export const linkOf = (endpoint) => (/^https?:/.test(endpoint) ? endpoint : null);
 
-/** Of a member's endpoint: where it is, without the scheme. */
+/** A member's endpoint without its scheme. */
 export function placeOf(endpoint) {
   return URL.parse(endpoint ?? "")?.host ?? "";
 }
 
 const unitDigits = 18;
 
-/** Of a token's smallest unit, as decimal digits; `token` null or zero: the chain's own coin, to its last digit. */
+/** Formats an amount in a token's smallest unit. A `token` of null or zero is the chain's coin, shown exactly. */
 export function amount(smallest, token) {
   if (token !== null && !/^0x0+$/.test(token)) {
     return `${numbers.format(BigInt(smallest))} of ${shortOf(token)}`;
@@ -68,7 +68,7 @@ export function amount(smallest, token) {
   return `${text} ${text === "1" ? "coin" : "coins"}`;
 }
 
-/** Of what has 18 decimals, to its last digit. */
+/** Formats an amount with 18 decimals exactly. */
 export function units(smallest) {
   const digits = smallest.padStart(unitDigits + 1, "0");
   const whole = numbers.format(BigInt(digits.slice(0, -unitDigits)));

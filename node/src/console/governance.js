@@ -6,7 +6,7 @@ import { proposalView } from "./proposal.js";
 import { read } from "./read.js";
 import { liveTable } from "./table.js";
 
-/** Of those that are over: whoever may vote, or leave, sees all others. */
+/** The limit applies to finished proposals only: voters must see all others. */
 const shownMax = 20;
 const goingOn = new Set(["pending", "active", "succeeded", "queued"]);
 

@@ -1,4 +1,4 @@
-/** What a key held before, by the store; when it was written and by whom, as far back as the log is kept. */
+/** A key's earlier values from the store, with time and author as far back as the log is kept. */
 import { h } from "./dom.js";
 import { ask, fromBase64, shownAs, toBase64 } from "./etcd.js";
 import { count, timeOf } from "./format.js";
@@ -12,7 +12,7 @@ const pagesMax = 5;
  * Newest first, back to where the key was created or the store compacted.
  *
  * @param held what the store has of the key
- * @param revision of the store when it was read
+ * @param revision the store's revision when it was read
  */
 export async function historyOf(key, held, revision) {
   const past = [held];

@@ -166,7 +166,7 @@ export function jobView() {
   };
 }
 
-/** Asked for once somebody wants to see it. */
+/** Fetched when the user opens it. */
 function outputView() {
   const text = h("pre");
   const element = h("details", { toggle: show }, h("summary", {}, "What it said"), text);

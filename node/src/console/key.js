@@ -19,7 +19,7 @@ export function keyView({ onChange }) {
   });
   const element = h("section", { class: "key", "aria-label": "Key" }, form.element, past.element);
   let key = null;
-  /** What was read, and is replaced only while it is still there; null: nothing. */
+  /** The value that was read. It is replaced only if it has not changed; null if there is none. */
   let held = null;
 
   async function show(next) {
@@ -67,7 +67,7 @@ async function replace(key, held, operation) {
   return succeeded === true;
 }
 
-/** @returns what came of it, for the user */
+/** @returns the outcome, for the user */
 export async function saveProof(key) {
   try {
     const response = await fetch(`proof?key=${percentOf(key)}`, { headers: credentials() });

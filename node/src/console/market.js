@@ -1,7 +1,7 @@
 /**
  * The market: jobs and how far they are, who does them, and what the contract has still to pay.
  *
- * A stream tells that something has changed; what is shown is then asked for anew, at most once a second.
+ * A stream signals changes; the page then fetches its data again, at most once a second.
  */
 import { h, tile } from "./dom.js";
 import { amounts, count, counted, duration } from "./format.js";
@@ -28,7 +28,7 @@ export function market() {
     title: "Jobs",
     parts: [empty, ...parts.map((part) => part.element)],
     ask,
-    // Workers come and go, and get on with their jobs, without anything that happens to one: so it asks anyway.
+    // Workers come, go and make progress without a job's event, so the page polls anyway.
     hasChanged: changesOfJobs(),
   });
   return {

@@ -1,4 +1,4 @@
-/** Who is a member: what it does, what it says itself, what the contract says of it, and whether its enclave holds. */
+/** The table of members: each one's role, its own report, its entry on the contract, and its attestation. */
 import { h, keepList, setAttribute, setText } from "./dom.js";
 import { isHeard, isInTouch, verdictsOn } from "./facts.js";
 import { ago, count, linkOf, placeOf, slotList, slotName } from "./format.js";
@@ -42,7 +42,7 @@ export function membersTable(reports) {
 }
 
 function memberRow({ member: { slot } }) {
-  // Roles are said anew: in a narrow window rows become cards, and some browsers then forget them.
+  // ARIA roles are set explicitly: in a narrow window rows become cards, and some browsers then forget them.
   const cells = columns.slice(1).map((name) => h("td", { role: "cell", "data-name": name }));
   const [role, contract, own, heard, lag, attestation] = cells;
   const link = h("a", { rel: "noreferrer" });
@@ -100,7 +100,7 @@ function heardOf({ attestation, lastHeardMs }) {
   return lastHeardMs === null ? "never" : ago(lastHeardMs);
 }
 
-/** The verdict of all who judge it, and what it rests on for who opens it. */
+/** The members' combined verdict, with details that the user can open. */
 function attestationCell(cell) {
   const badge = h("span", { class: "badge" });
   const list = h("dl", { class: "evidence hash" });

@@ -1,4 +1,4 @@
-/** Who reaches whom among the members, and how fast: a ring to look at, and the table behind it. */
+/** Draws the members' connections and latencies as a ring and as a table. */
 import { h, keepList, panel, setAttribute, setText } from "./dom.js";
 import { channelsBy } from "./facts.js";
 import { ago, latency, slotName } from "./format.js";
@@ -21,7 +21,7 @@ export function mesh() {
 }
 
 const radius = 100;
-/** Among more, numbers on the lines would cover one another. */
+/** With more members, numbers on the lines would cover one another. */
 const labelledMax = 5;
 
 function ring() {
@@ -44,7 +44,7 @@ function ring() {
       const pairs = placed.flatMap((a, at) =>
         placed.slice(at + 1).map((b) => ({ a, b, key: a.key + b.key, ...between(a, b, channel) })),
       );
-      // What is cut stands out before the rest, and many lines leave room between them.
+      // Cut links are drawn on top, and many lines leave room between them.
       const isCut = ({ state }) => Number(state === "cut");
       const scale = Math.min(1, labelledMax / members.length);
       const drawn = pairs.toSorted((a, b) => isCut(a) - isCut(b));
@@ -55,7 +55,7 @@ function ring() {
   };
 }
 
-/** A pair by the word of both, the worse one first. */
+/** A link as both of its members report it, the worse report first. */
 function between({ member: a }, { member: b }, channel) {
   const words = [channel(a, b), channel(b, a)].filter((word) => word !== undefined);
   if (words.length === 0) return { state: "unknown", ms: null };
@@ -106,7 +106,7 @@ function seat({ member: { slot } }) {
   };
 }
 
-/** A row has what one member says of its ways to the others. */
+/** Each row has one member's report of its links to the others. */
 function matrix() {
   const [heads, body] = [h("tr"), h("tbody")];
   const byPlace = (_, at) => at;

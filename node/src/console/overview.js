@@ -89,7 +89,7 @@ function tiles() {
       ofWrites.show(rate === null ? "–" : count(rate), committedIn(status));
       const last = slowest(report);
       ofLag.show(...lagOf(last, status));
-      // A change of leader is told between two seconds.
+      // A change of leader is reported at once, between two regular reports.
       if (timeMs - lastMs < 700) return;
       lastMs = timeMs;
       writes.add(rate);

@@ -1,4 +1,4 @@
-/** A page of the console that is asked for anew, every few seconds, while somebody looks at it. */
+/** A page of the console that fetches its data every few seconds while it is visible. */
 import { h, setText } from "./dom.js";
 import { onSession } from "./session.js";
 
@@ -27,7 +27,7 @@ export function livePage({ title, parts, ask, hasChanged = () => false }) {
   return {
     element,
     open: load,
-    /** Comes once a second. */
+    /** Called once a second. */
     update() {
       const isSeen = !(element.hidden || document.hidden);
       const isDue = hasChanged(isSeen) || performance.now() - askedMs > everyMs;

@@ -17,7 +17,7 @@ const tones = {
 const isOpen = ({ phase }) => phase === "active";
 /** @param now seconds since the Unix epoch */
 const isDue = ({ phase, readyAt }, now) => phase === "queued" && now >= readyAt;
-/** What a wallet can do for it, and when. */
+/** The steps that a wallet can take on a proposal, and when. */
 const steps = [
   { text: "Vote for", call: "vote", fields: { side: "for" }, isTime: isOpen },
   { text: "Vote against", call: "vote", fields: { side: "against" }, isTime: isOpen },
@@ -78,7 +78,7 @@ export function proposalView({ id, description, descriptionHash, isCut, proposer
 
 /**
  * @param now seconds since the Unix epoch
- * @param refusal why the contract would not have it done; null: as far as is known, it would
+ * @param refusal why the contract would refuse to execute it; null if no reason is known
  */
 function stateOf({ phase, startsAt, endsAt, readyAt, votes, quorum }, now, refusal) {
   const until = (then) => duration(1_000 * (then - now));
@@ -98,7 +98,7 @@ function stateOf({ phase, startsAt, endsAt, readyAt, votes, quorum }, now, refus
     : `It was carried, but the contract refuses to have it done: ${refusal}.`;
 }
 
-/** Whether the contract would have it done, as the browser's wallet sees it. */
+/** Whether the contract would execute it, as the browser's wallet sees it. */
 function trialOf(id) {
   let [isBegun, refusal] = [false, null];
   async function tryIt() {
@@ -109,7 +109,7 @@ function trialOf(id) {
     begin() {
       if (isBegun || !hasWallet()) return;
       isBegun = true;
-      // Who has it done all the same hears of it there.
+      // A user who executes it anyway sees the error then.
       tryIt().catch(() => undefined);
     },
   };

@@ -1,8 +1,8 @@
-/** What a proposal's calls do, in words. Whose functions these are is for the reader to see: each names its contract. */
+/** Describes a proposal's calls in words. Each names its contract, so that the reader can check it. */
 import { amount, count, duration, units } from "./format.js";
 
 const wordDigits = 64;
-/** Of what says nothing to a person. */
+/** For values that mean nothing to a person. */
 const shownMax = 500;
 
 /** By selector: what the arguments are, and what is said of them. */
@@ -118,7 +118,7 @@ const readers = {
   },
 };
 
-/** Whoever proposes chooses it: it must not read as a part of the sentence, nor turn its direction. */
+/** The proposer chooses this text, so it must not read as part of the sentence, or reverse its direction. */
 function quoted(text) {
   const isUnseen = /[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu;
   return JSON.stringify(text).replace(isUnseen, (one) => `\\u{${one.codePointAt(0).toString(16)}}`);

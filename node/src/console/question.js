@@ -1,4 +1,4 @@
-/** Asks once more before what runs is replaced or ends. */
+/** Asks for confirmation before a deployment is replaced or removed. */
 import { h, setText } from "./dom.js";
 
 export function question() {

@@ -1,13 +1,13 @@
-/** What services answer, at the node that served the page. */
+/** Calls services at the node that served the page. */
 import { credentials } from "./session.js";
 
 /** @throws Error whose message is for the user; `status` of HTTP and `code` of the problem, if there was an answer */
 export const read = async (path) => (await call("GET", `api/v1/${path}`)).json();
 
-/** As `read`, of what is no JSON. */
+/** As `read`, for answers that are not JSON. */
 export const readText = async (path) => (await call("GET", `api/v1/${path}`)).text();
 
-/** As `read`; null: nothing was answered. @param path from the node's root @param body of JSON; without it none is sent */
+/** As `read`; null: nothing was answered. @param path from the node's root @param body sent as JSON, if given */
 export async function change(method, path, body) {
   const text = await (await call(method, path, body)).text();
   return text === "" ? null : JSON.parse(text);

@@ -1,4 +1,4 @@
-/** What this node answers: its services with their routes, then its own. */
+/** Lists this node's routes: those of its services, then its own. */
 import { h, setText } from "./dom.js";
 
 export function services() {
@@ -28,7 +28,7 @@ export function services() {
 
 const own = "The node itself";
 
-/** What is a service's begins with its name. */
+/** A service's entries begin with its name. */
 function named({ about, ...route }) {
   const [, service = own, rest = about] = /^([\w-]+): (.*)$/s.exec(about) ?? [];
   return { ...route, service, about: rest };

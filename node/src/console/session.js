@@ -1,10 +1,10 @@
-/** Who uses the page. The token stays in this page's memory: a reload signs out. */
+/** The signed-in user. The token stays in this page's memory: a reload signs out. */
 import { h, setText } from "./dom.js";
 
 let user = null;
 const listeners = new Set();
 
-/** Of every call that this page makes for its user. */
+/** Sent with every call that this page makes for its user. */
 export const credentials = () => (user === null ? {} : { authorization: user.token });
 
 /** Calls `listener` whenever somebody has signed in or out. */

@@ -1,4 +1,4 @@
-/** What is decided while the contract still has the money: anyone may bring it the proof. */
+/** Jobs that are decided but not paid yet. Anyone may take the proof to the contract. */
 import { h, setText } from "./dom.js";
 import { bytesOf } from "./etcd.js";
 import { amount, shortOf } from "./format.js";

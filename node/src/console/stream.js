@@ -12,8 +12,8 @@ const roundMs = 500;
 const homeEveryMs = 3_000;
 
 /**
- * @param onReport told each document, and the origin that it came from
- * @param onSilence told once no member answers
+ * @param onReport called with each document, and the origin that it came from
+ * @param onSilence called once no member answers
  */
 export function follow({ onReport, onSilence }) {
   const home = location.origin;

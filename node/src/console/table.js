@@ -1,4 +1,4 @@
-/** Tables whose rows stay while what they show changes: who reads one or has the focus in it does not lose it. */
+/** Tables whose rows stay while their contents change, so that a user does not lose the place or the focus. */
 import { h, keepList, setAttribute, setText } from "./dom.js";
 
 /**
@@ -8,7 +8,7 @@ import { h, keepList, setAttribute, setText } from "./dom.js";
  */
 export function liveTable({ title, columns, keyOf }) {
   const names = Object.keys(columns);
-  // Roles are said anew: in a narrow window rows become cards, and some browsers then forget them.
+  // ARIA roles are set explicitly: in a narrow window rows become cards, and some browsers then forget them.
   const heads = names.map((name) => h("th", { scope: "col", role: "columnheader" }, name));
   const body = h("tbody", { role: "rowgroup" });
   const show = keepList(body, keyOf, () => {

@@ -1,4 +1,4 @@
-/** What each member sees, asked directly: one that is cut off or lied to differs from the rest. */
+/** Asks each member directly for its view: one that is cut off or lied to differs from the rest. */
 
 const everyMs = 2_000;
 const askMs = 1_500;

@@ -2,7 +2,7 @@
 
 export const hasWallet = () => globalThis.ethereum !== undefined;
 
-/** What contracts of a governed cluster say against a call, by the selectors of their errors. */
+/** The errors of a governed cluster's contracts in words, by their selectors. */
 const refusals = {
   "0x31b75e4d": "the proposal is not at that step, or its delay is not over",
   "0x5ead8eb5": "its delay is not over, or it is done already",
@@ -13,7 +13,7 @@ const refusals = {
 };
 
 /**
- * Has the wallet's person sign and send what members say that it takes.
+ * Asks the wallet's user to sign and send the transactions that the members prepared.
  *
  * @param objectionTo what speaks against it, by what the contract would answer to the first call; null: nothing does
  * @throws Error whose message is for the user; the wallet's own where its person refused
@@ -40,7 +40,7 @@ export const refusalOf = async (transaction) => (await trialOf(transaction)).ref
 /**
  * Has the wallet try the first call, and nothing signed: those behind it may need what it does.
  *
- * @param from whose call it is; anyone's, if not said
+ * @param from the sender; anyone by default
  * @returns what the contract would answer, or why it would refuse; neither where the wallet cannot tell
  */
 async function trialOf({ chainId, toSign: [call] }, from) {

@@ -1,4 +1,4 @@
-/** Who does jobs: whether they are there, what they can, and what they are known for. */
+/** The table of workers: presence, capabilities and reputation. */
 import { h, pairs, setText } from "./dom.js";
 import { ago, amounts, cores, count, shortOf, timeOf } from "./format.js";
 import { read } from "./read.js";

@@ -40,7 +40,7 @@ export type Command =
   | readonly ["sent", id: string, nth: number, signed: Recorded, chain?: OnChain]
   | readonly ["effect", id: string, result: unknown];
 
-/** What the leader's node provides, and what it is told. */
+/** The leader's node as commands see it: its inputs and callbacks. */
 export type Host = {
   /** The leader's URL. */
   readonly leader: () => string | null;

@@ -56,7 +56,7 @@ function unknownFields(described: Described | undefined, names: readonly string[
 /** Above this, unknown fields are refused here: the schema would check each one, which takes long. */
 const fieldsMax = 1_000;
 
-/** What is wrong with an object of very many fields that the schema does not know; null for any other value. */
+/** The complaint about an object with very many fields that the schema does not know; null for any other value. */
 function manyUnknown(schema: z.ZodType, given: unknown): string | null {
   if (typeof given !== "object" || given === null || Array.isArray(given)) return null;
   const names = Object.keys(given);

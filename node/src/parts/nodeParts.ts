@@ -1,4 +1,4 @@
-/** What a node has from the start. Other parts follow as the chain and peers answer. */
+/** The parts that a node has from the start. Other parts follow as the chain and peers answer. */
 import type { Watch } from "../chain/contract/watch.ts";
 import type { Config } from "../config/config.ts";
 import type { Files } from "../files.ts";

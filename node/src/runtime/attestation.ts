@@ -97,7 +97,7 @@ export type QuoteFault =
   /** The quote could not be verified: there is neither fresh collateral nor any that may still be used. */
   | { readonly code: "quote.unverifiable"; readonly reason: string };
 
-/** What an accepted quote says about its machine. Hex is lower-case without 0x. */
+/** A machine as an accepted quote describes it. Hex is lower-case without 0x. */
 export type Appraisal = {
   /** 32 bytes. */
   readonly composeHash: string;

@@ -34,7 +34,7 @@ export type Observe = <Name extends HistogramName>(
 
 // ── storage ──────────────────────────────────────────────────────────────────────────────────────
 
-/** What the disk still holds after a restart: a cache that may be old, and never a vote. */
+/** The disk's contents after a restart. They may be old, so they never count towards a quorum. */
 export type Recovered = {
   readonly promised: Promised | null;
   readonly snapshot: Snapshot | null;

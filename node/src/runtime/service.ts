@@ -1,4 +1,4 @@
-/** What a node offers its clients. The HTTP adapter serves it; tests call it directly. */
+/** A node's interface for clients. The HTTP adapter serves it; tests call it directly. */
 
 import type { Lookup } from "../commands/etcd/rights.ts";
 import type { Request } from "../commands/request.ts";
@@ -71,7 +71,7 @@ export type NodeStatus = {
     readonly problem?: string;
   };
   readonly uptimeMs: number;
-  /** What the node waits for, if anything. */
+  /** The reason why the node waits, if it does. */
   readonly waitingFor?: string;
   /** Why this node's transactions fail or wait, or soon will for lack of funds. */
   readonly transactions?: string;

@@ -25,7 +25,7 @@ export type RejectionReason =
 export type Rejection = {
   readonly kind: "rejection";
   readonly reason: RejectionReason;
-  /** What was wrong and what was expected, in at most one line. */
+  /** One line that says what was wrong and what was expected. */
   readonly detail: string;
   /** The fault of a rejected proof, with the check, the expected and the actual value. */
   readonly fault?: unknown;

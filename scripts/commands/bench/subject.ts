@@ -1,4 +1,4 @@
-/** What the benchmark measures: a replicated service of three members on this machine. */
+/** The benchmark's subject: a replicated service of three members on this machine. */
 import type { PeerNetwork } from "./recovery/network.ts";
 
 export type Target = {

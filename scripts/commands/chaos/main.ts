@@ -20,7 +20,7 @@ import { drawSchedule, type Planned } from "./schedule/schedule.ts";
 
 type Kind = {
   readonly start: (options: SubjectOptions, signal: AbortSignal) => Promise<Subject>;
-  /** What this kind of subject cannot do, and why. Schedules have no faults that need it. */
+  /** The abilities that this kind of subject lacks, and why. Schedules leave out faults that need them. */
   readonly lacks: ReadonlyMap<Ability, string>;
 };
 

@@ -16,7 +16,7 @@ export type Lists = {
   readonly osImages: readonly Bytes32[];
 };
 
-/** What a node runs, according to its own quote. */
+/** The code that a node runs, according to its own quote. */
 export type Run = {
   readonly composeHash: Bytes32;
   readonly deviceId: Bytes32;
@@ -50,7 +50,7 @@ export function isNarrower(after: Lists, before: Lists): boolean {
   );
 }
 
-/** What a run needs that the lists lack: the option of `deploy` that adds it, and its value. */
+/** The entries that the lists lack for a run: the option of `deploy` that adds it, and its value. */
 export function lackingFor(run: Run, lists: Lists): readonly string[] {
   const { composeHash, deviceId, osImageHash } = run;
   const isImageAllowed =

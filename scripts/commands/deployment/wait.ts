@@ -128,7 +128,7 @@ function lineOf({ id, state, reason, ...rest }: Replica): string {
 export const memberName = ({ slot, member }: Named): string =>
   slot === null ? member : `slot ${slot}`;
 
-/** What the user can do if a deployment does not run as requested. */
+/** Advice for the user if a deployment does not run as requested. */
 export function adviceFor({ name, spec, replicas, formerImage }: Shown): string {
   const { restart } = spec.policy;
   const hasEndedWell = replicas.some(({ state, exitCode }) => state === "exited" && exitCode === 0);

@@ -64,7 +64,7 @@ export function afterPartition(
  * If single links are cut, it depends on the leader whether the nodes at their ends serve. The
  * other nodes do.
  *
- * @param ends of the new cuts; those of earlier ones are marked
+ * @param ends the ends of the new cuts; those of earlier ones are marked
  */
 export function afterCuts(ends: readonly number[], before: Observation): Expected {
   const marked = before.nodes

@@ -41,7 +41,7 @@ export function isDirectory(path: string): boolean {
 }
 
 /**
- * @param path of a node's data directory, or of a folder with several
+ * @param path a node's data directory, or a folder with several
  * @throws UsageError if there is none; StorageError if a node uses one of them, or it cannot be read
  */
 export function readDirectory(path: string): Stored {

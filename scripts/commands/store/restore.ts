@@ -15,7 +15,7 @@ type Txn = {
   readonly responses?: readonly { readonly response_range?: { readonly kvs?: readonly Found[] } }[];
 };
 
-/** What to do with keys that hold other values. */
+/** How to treat keys that hold other values. */
 export type Others = "refuse" | "keep" | "overwrite";
 
 export type Restored = {

@@ -33,7 +33,7 @@ export function isAskedFor(key: string, prefix: string): boolean {
 }
 
 /**
- * @param prefix of the keys; "": all but the cluster's own
+ * @param prefix selects the keys; "": all but the cluster's own
  * @returns `leftOut` is complete once `keys` have been read
  */
 export async function readKeys({ ask }: Etcd, prefix: string) {

@@ -5,7 +5,7 @@ import { type Finding, failed, ok, skipped } from "./finding.ts";
 
 /**
  * @param tlsKey from the member's proof; another finding says whether its quote holds it
- * @param peers of every connection that brought an answer of this member
+ * @param peers the peer of every connection that brought an answer of this member
  */
 export function channelFinding(tlsKey: string, peers: readonly (TlsPeer | null)[]): Finding {
   if (tlsKey === noTlsKey)

@@ -57,7 +57,7 @@ export async function wordsOf(
 
 /**
  * @param roster.members the members that answered, of `rosterSize`
- * @param words of members, in any order; repeated ones are looked at once
+ * @param words the members' statements, in any order; repeated ones are looked at once
  */
 export function compareLogs(
   roster: { readonly members: readonly MemberId[]; readonly rosterSize: number },

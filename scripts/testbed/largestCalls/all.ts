@@ -3,7 +3,7 @@ import type { LargeCall } from "./call.ts";
 import { etcdCalls } from "./etcd.ts";
 import { routeCalls } from "./routes.ts";
 
-/** @param url of a running node, which lists its routes */
+/** @param url a running node, which lists its routes */
 export async function largestCalls(url: string): Promise<readonly (readonly LargeCall[])[]> {
   const calls = [...(await routeCalls(url)), ...etcdCalls()];
   const byTarget = [...Map.groupBy(calls, ({ target }) => target).values()];

@@ -5,7 +5,7 @@ import { connect } from "node:http2";
 export type LargeCall = {
   /** The call's route or method, such as "POST /increment". */
   readonly target: string;
-  /** What makes the call large, for people. */
+  /** Tells people what makes the call large. */
   readonly shape: string;
   readonly protocol: "http" | "grpc";
   readonly method: string;

@@ -9,7 +9,7 @@ import { readdirSync, readFileSync, readlinkSync } from "node:fs";
 export const ownersAreKnown = process.platform === "linux";
 
 /**
- * @param ports of the connection, as its owner sees them
+ * @param ports the connection's ports, as its owner sees them
  * @param pids processes whose descriptors are searched
  * @returns `null` if none of them holds it, or it is gone already
  */

@@ -11,7 +11,7 @@ const moduleSigner = {
   attributesMask: "FF".repeat(8),
 };
 const componentCount = 16;
-/** What Intel says about the components, which is the same for all models. */
+/** Intel's description of the components, which is the same for all models. */
 const sgxComponents = [
   { category: "BIOS", type: "Early Microcode Update" },
   { category: "OS/VMM", type: "SGX Late Microcode Update" },

@@ -8,7 +8,7 @@ import { concatBytes, hexToBytes, utf8ToBytes } from "@noble/hashes/utils";
 
 type Registers = readonly [Uint8Array, Uint8Array, Uint8Array, Uint8Array];
 
-/** What the TDX module reports about one trust domain. */
+/** The TDX module's report on one trust domain. */
 export type TdReport = {
   readonly teeTcbSvn: Uint8Array;
   readonly mrSeam: Uint8Array;

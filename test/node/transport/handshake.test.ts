@@ -1,4 +1,4 @@
-/** Who is refused, and that nobody else notices. */
+/** The handshake refuses bad peers without disturbing others. */
 import { expect, test } from "vitest";
 import { mandate } from "../../../node/src/consensus/state/ids.ts";
 import { ClusterError } from "../../../node/src/errors.ts";

@@ -1,4 +1,4 @@
-/** What a boot reports to the contract when it registers. */
+/** The data that a boot reports to the contract when it registers. */
 import { keccak_256 } from "@noble/hashes/sha3";
 import { bytesToHex, hexToBytes } from "@noble/hashes/utils";
 import type { Registration } from "../../runtime/ports.ts";

@@ -15,7 +15,7 @@ export const newestContractVersion = 2;
 
 export type Identified =
   | { readonly version: number }
-  /** What is wrong with the contract there, what was expected, and what to do. */
+  /** Explains why the contract there cannot be used, and what to do. */
   | { readonly problem: string };
 
 const versionFunction = AbiFunction.fromAbi(membershipAbi, "VERSION");

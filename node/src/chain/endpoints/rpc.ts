@@ -21,7 +21,7 @@ export class RpcRefusal extends Error {
   readonly code: number;
   /** The data returned by a reverted call, 0x-hex. */
   readonly revertData: string | null;
-  /** What the error means, and so what to do. */
+  /** The error's meaning, which decides what to do. */
   readonly kind: RefusalKind;
 
   constructor(
@@ -40,7 +40,7 @@ export class RpcRefusal extends Error {
 /** The endpoint was too slow, or its answer is longer than this node reads. */
 class TooMuch extends Error {}
 
-/** What to do about anything that a call of an endpoint threw. */
+/** Decides how to handle anything that a call of an endpoint threw. */
 export function kindOf(error: unknown): RefusalKind {
   if (error instanceof ChainError)
     return error.cause === undefined ? "unable" : kindOf(error.cause);

@@ -1,4 +1,4 @@
-/** What members sign: the log and the state up to one index (protocol.md, "Checkpoints"). */
+/** Members sign checkpoints: the log and the state up to one index (protocol.md, "Checkpoints"). */
 import type { Hash, MemberId } from "../state/ids.ts";
 
 export type Checkpoint = {

@@ -1,4 +1,4 @@
-/** What a leader remembers about the marks in its log. */
+/** A leader's record of the marks in its log. */
 import type { Entry } from "../state/entry.ts";
 import { between, type Log } from "../state/log.ts";
 

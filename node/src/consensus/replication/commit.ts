@@ -1,4 +1,4 @@
-/** What happens when a prefix of the log is known to be committed. */
+/** Acts on a prefix of the log once it is known to be committed. */
 
 import { onCheckpointsCommitted } from "../checkpoints/checkpointSignatures.ts";
 import { between } from "../state/log.ts";

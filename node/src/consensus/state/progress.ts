@@ -1,4 +1,4 @@
-/** What a leader knows about one follower boot: its initial value, and how it is forgotten. */
+/** A leader's record of one follower boot: its initial value, and how it is forgotten. */
 import type { BootKey } from "./ids.ts";
 import { leadingOf, type Peer, type Progress, type Replica } from "./replica.ts";
 

@@ -8,7 +8,7 @@ import type { Mandate, MemberId } from "./ids.ts";
 /** A vote as it was last repeated. */
 export type Vote = { readonly said: NoConfidence; readonly heardAwakeMs: number };
 
-/** What this replica thinks of the current leader, and the votes of others. */
+/** This replica's opinion of the current leader, and the votes of others. */
 export type Suspicion = {
   readonly mandate: Mandate;
   /** When the view first showed this mandate. */

@@ -1,4 +1,4 @@
-/** What the leader provides to services' commands, and what it records about them. */
+/** Gives services' commands their context on the leader, and records how they ran. */
 import { AsyncLocalStorage } from "node:async_hooks";
 import { describe } from "../../errors.ts";
 import type { Host } from "../../framework/command.ts";

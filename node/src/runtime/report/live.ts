@@ -27,7 +27,7 @@ export type LiveReport = {
   readonly mandates: readonly MandateBegun[];
   /** Commands committed per second, over about the last second; null for the first report. */
   readonly writesPerSecond: number | null;
-  /** What all hosts together could roll back; null if not known yet. */
+  /** How much all hosts together could roll back; null if not known yet. */
   readonly unanchored: Unanchored | null;
   /** Delay of the event loop, 99th percentile of the last 15 to 30 s; null if not measured yet. */
   readonly loopDelayMs: number | null;

@@ -1,4 +1,4 @@
-/** What a node reports about each member, as far as it has heard from it and verified it. */
+/** A node's report on each member, as far as it has heard from it and verified it. */
 import type { BootKey, MemberId } from "../../consensus/state/ids.ts";
 import { validBoot } from "../../consensus/state/membership.ts";
 import { leadingOf, type Peer, type Replica } from "../../consensus/state/replica.ts";

@@ -14,7 +14,7 @@ const hashesMax = 16;
 
 export type Marks = ReturnType<typeof createMarks>;
 
-/** What a client's key held in the state with this hash. */
+/** The value of a client's key in the state with this hash. */
 export type Proven = { readonly stateHash: Hash; readonly proof: StateProof };
 
 /** `own` is undefined when no mark was applied here at that index, or it was too long ago. */

@@ -37,7 +37,7 @@ export const fields = {
   ...known,
 };
 
-/** What the code can use at one member. */
+/** The service's context at one member. */
 export type MemberContext = At<typeof fields> & {
   readonly files: Files;
   readonly reports: ReturnType<typeof reportsOf>;

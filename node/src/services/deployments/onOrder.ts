@@ -33,7 +33,7 @@ export function onOrder(c: Books, event: ChainEvent, look: Timer<null>): void {
 
 type Wanted = { readonly name: string; readonly deployment: Deployment | null };
 
-/** What the order asks for, or why it is skipped. */
+/** The change that the order asks for, or why it is skipped. */
 function wantedBy(c: Books, order: Change): Wanted | string {
   if (order.kind === "unreadable") return order.reason;
   const { name } = order;

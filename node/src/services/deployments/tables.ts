@@ -64,7 +64,7 @@ const replica = z.object({
   /** false while its member is to stop it, and to report that. */
   wanted: z.boolean(),
   sinceMs: time,
-  /** What it was given, even if its deployment asks for something else by now. */
+  /** The replica keeps this as it was assigned, even if its deployment has changed since. */
   resources: z.object({ cpu: z.number(), memoryMb: z.number() }),
   published: z.array(z.int()),
   /** Its member stops it after so long without hearing the others; null if it runs on. */

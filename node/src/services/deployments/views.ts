@@ -1,4 +1,4 @@
-/** What clients see of deployments. */
+/** Deployments as clients see them. */
 import type { Rows } from "../../framework/tables.ts";
 import { lostMs, replicasOf } from "./placement.ts";
 import { deploymentName } from "./spec.ts";

@@ -40,7 +40,7 @@ type Part = {
   readonly isEnd: boolean;
 };
 
-/** What a member remembers between two looks, only to call its endpoint less often. */
+/** A member's cache between two reads, only to call its endpoint less often. */
 export type LogMemory = {
   readonly ahead: Ahead;
   readonly size: RangeSize;

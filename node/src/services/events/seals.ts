@@ -15,7 +15,7 @@ export const log = z.object({
 });
 export type Log = z.infer<typeof log>;
 
-/** What one member saw after the cursor of that version. */
+/** The events that one member saw after the cursor of that version. */
 export const seen = z.object({
   source: z.string(),
   version: z.int(),

@@ -18,7 +18,7 @@ const stake = z.object({
   votes: amount,
   /** Rewards that it was paid, in wei. */
   claimed: amount,
-  /** What its stake would have earned before it was staked, in the unit of `earnedPerUnit`. */
+  /** The reward that its stake would have earned before it was staked, in the unit of `earnedPerUnit`. */
   notEarned: amount,
 });
 export type Stake = z.output<typeof stake>;

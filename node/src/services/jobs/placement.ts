@@ -128,7 +128,7 @@ const isFree = ({ active, free }: Worker): boolean => active && free;
 /**
  * Selects at most `most` rows. If there are more, it selects others each time, so that nobody can block the rest.
  *
- * @param prefix of ids that continue with two hex digits
+ * @param prefix the start of ids that continue with two hex digits
  * @param seen how many rows are read to find out how many there are
  */
 export function someOf<Row>(

@@ -1,4 +1,4 @@
-/** What a creator specifies for a job, and what the cluster stores of it. */
+/** The schemas of a job: as its creator specifies it, and as the cluster stores it. */
 import { table, z } from "../../framework/service.ts";
 import { sealedBy } from "../sealedEnv.ts";
 import { address } from "../signed.ts";

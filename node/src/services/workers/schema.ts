@@ -1,4 +1,4 @@
-/** What the cluster stores about workers. The jobs' service writes here too, through `reputation.ts`. */
+/** The workers' tables. The jobs' service writes here too, through `reputation.ts`. */
 import { table, z } from "../../framework/service.ts";
 import { address } from "../signed.ts";
 

@@ -45,7 +45,7 @@ export type Pck = {
   readonly authority: "platform" | "processor";
 };
 
-/** What collateral applies to: a model of platforms, and the authority that certified them. */
+/** The scope of collateral: a model of platforms, and the authority that certified them. */
 export type Model = Pick<Pck, "fmspc" | "authority">;
 
 export const nameOfModel = ({ fmspc, authority }: Model): string => `${fmspc}-${authority}`;

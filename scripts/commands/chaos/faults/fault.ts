@@ -28,7 +28,7 @@ export type Stage = {
 export type Struck = {
   /** Nodes at which clients cannot expect to be served meanwhile. */
   readonly affected: readonly number[];
-  /** What was drawn or found at the strike, for people. */
+  /** Details that were drawn or found when the fault began, for people. */
   readonly detail?: string;
   heal(): Promise<void>;
 };

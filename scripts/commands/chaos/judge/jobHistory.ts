@@ -27,7 +27,7 @@ export type JobBooks = {
   readonly changes: ReadonlyMap<string, Change>;
 };
 
-/** What clients were told, and the cluster's records at the end. */
+/** The answers that clients got, and the cluster's records at the end. */
 export type JobHistory = {
   readonly created: readonly Pick<Job, "id" | "creator">[];
   readonly claims: readonly Holding[];

@@ -25,7 +25,7 @@ export type Judgement = {
   readonly checks: readonly { readonly check: string; readonly on: string }[];
   /** Violations. */
   readonly findings: readonly Finding[];
-  /** What could not be checked, and why. */
+  /** The checks that were not possible, and why. */
   readonly unknown: readonly Finding[];
 };
 

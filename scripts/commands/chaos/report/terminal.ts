@@ -13,7 +13,7 @@ export type Picture = {
 const labelWidth = 10;
 const bars = [..." ▁▂▃▄▅▆▇█"];
 
-/** @param width of the terminal, in characters */
+/** @param width the terminal's width in characters */
 export function timelineOf({ seconds, strikes, samples }: Picture, width: number): string {
   const room = Math.max(20, width - labelWidth - 8);
   const perCell = Math.max(1, Math.ceil(seconds.length / room));

@@ -57,7 +57,7 @@ export function after(state: State, readings: Readings, policy: Policy, moment: 
   return state;
 }
 
-/** What happens to the present jobs. */
+/** The action to take on the present jobs. */
 export function fateOfJobs(state: State, nowMs: number): "run" | "suspend" | "giveBack" {
   if (state.isFree) return "run";
   return nowMs - state.sinceMs < suspendMsMax ? "suspend" : "giveBack";

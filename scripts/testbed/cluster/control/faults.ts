@@ -7,7 +7,7 @@ import type { Cluster } from "../handle.ts";
 import { nodeName } from "../node.ts";
 import type { FaultRequest, LeverRequest, Mark, Note } from "./words.ts";
 
-/** What a start with `--faults` has put into the nodes' path, and into their processes. */
+/** The levers that a start with `--faults` has put into the nodes' path, and into their processes. */
 export type Levers = {
   /** @returns what was done, for people */
   pull(request: LeverRequest): Promise<string>;

@@ -74,7 +74,7 @@ test("7.4 a boot whose name was forgotten rejoins like any other, and not by an 
 
 test("7.5 a boot that registered, and whose name was forgotten, does not count for its own rejoin", () => {
   const cluster = forgetting();
-  // Of the others, only the old process can be reached. It does not know what its successors promised.
+  // The old process is the only other one that can be reached. It does not know what its successors promised.
   cluster.cut(c);
   cluster.mend(b);
   const { commitIndex, view } = cluster.replica(a);

@@ -226,7 +226,7 @@ test("who comes second to carry a proposal is told how it stands now", async () 
     (await anvil.rpc<Block>("eth_getBlockByNumber", ["pending", true])).transactions;
   await expect.poll(sent).toHaveLength(1);
   const [{ to, input: data } = expect.fail()] = await sent();
-  // Of two transactions in a block, the one that pays more comes first.
+  // In a block, the transaction that pays more comes first.
   const first = { from: other, to, data, gas: "0x7a120", gasPrice: "0x174876e800" };
   await anvil.rpc("eth_sendTransaction", [first]);
   await anvil.rpc("evm_mine");

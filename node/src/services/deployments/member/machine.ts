@@ -18,7 +18,7 @@ export type Machine = {
   /** This node's own container; null if it runs in none. */
   readonly own: Own | null;
 };
-/** What another container needs to run the same program with the same rights. */
+/** The settings with which another container runs the same program with the same rights. */
 export type Own = {
   readonly image: string;
   readonly user: string;

@@ -1,4 +1,4 @@
-/** What a member tells about its containers: to clients, and to other members on behalf of clients. */
+/** A member's answers about its containers: to clients, and to other members on behalf of clients. */
 import { reasonOf } from "../../../errors.ts";
 import { type At, type Served, z } from "../../../framework/service.ts";
 import { sortedJson } from "../../typedCall.ts";

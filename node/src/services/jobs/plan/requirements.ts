@@ -1,4 +1,4 @@
-/** What a worker needs for a job, even if it has nothing else to do. */
+/** The requirements that a worker must meet for a job, even if it has nothing else to do. */
 import type { Job, Worker } from "../plan.ts";
 import { milli } from "./room.ts";
 

@@ -14,7 +14,7 @@ export type Room = {
   readonly total: Amounts;
   readonly atFirst: Amounts;
   readonly replicasAtFirst: ReadonlyMap<string, number>;
-  /** What remains after the jobs placed so far. */
+  /** The capacity that remains after the jobs placed so far. */
   now: Amounts;
   /** null while it equals `replicasAtFirst`. */
   replicas: Map<string, number> | null;
