@@ -5,9 +5,10 @@
  * for the modules that `package.json` exports.
  */
 import { execFileSync } from "node:child_process";
-import { copyFileSync, existsSync, globSync, readFileSync, writeFileSync } from "node:fs";
-import { chmod, mkdtemp, rename, rm } from "node:fs/promises";
-import { join } from "node:path";
+import { createHash } from "node:crypto";
+import { existsSync, globSync, readFileSync, writeFileSync } from "node:fs";
+import { chmod, cp, mkdtemp, rename, rm } from "node:fs/promises";
+import { join, relative, resolve } from "node:path";
 
 const root = join(import.meta.dirname, "../..");
 const output = join(root, "dist");
@@ -19,31 +20,54 @@ const programs = [
   "node/src/framework/service.ts",
   "node/src/testing/inMemory.ts",
 ];
+const template = "scripts/commands/new/template";
+/** Names the sources from which `dist/` was built. */
+const hashFile = "sources.sha256";
 
-// Built beside the old one, which programs may be reading, and then put into its place.
-const fresh = await mkdtemp(`${output}.`);
-const former = `${fresh}.former`;
-try {
-  run("scripts/commands/release/strip.ts", fresh, ...programs);
+// npm also asks for a build when npx runs a command in a clone, and twice when it installs from git.
+const hash = hashOfSources();
+const hashPath = join(output, hashFile);
+if (!existsSync(hashPath) || readFileSync(hashPath, "utf8") !== hash) await replaceOutput();
+
+/** Builds beside the old output, which programs may be reading, and then puts the new one into its place. */
+async function replaceOutput(): Promise<void> {
+  const fresh = await mkdtemp(`${output}.`);
+  const former = `${fresh}.former`;
+  try {
+    await buildInto(fresh);
+    if (existsSync(output)) await rename(output, former);
+    await rename(fresh, output);
+  } finally {
+    for (const folder of [fresh, former]) await rm(folder, { recursive: true, force: true });
+  }
+}
+
+async function buildInto(folder: string): Promise<void> {
+  run("scripts/commands/release/strip.ts", folder, ...programs);
   // The types are checked by `npm run types`.
-  run(
-    "node_modules/typescript/bin/tsc",
-    "-p",
-    "tsconfig.package.json",
-    "--noCheck",
-    "--outDir",
-    fresh,
-  );
-  for (const file of globSync("**/*.d.ts", { cwd: fresh })) nameDeclarations(join(fresh, file));
+  const tsc = "node_modules/typescript/bin/tsc";
+  run(tsc, "-p", "tsconfig.package.json", "--noCheck", "--outDir", folder);
+  for (const file of globSync("**/*.d.ts", { cwd: folder })) nameDeclarations(join(folder, file));
   // `sim` is for work on the protocol: it is not in the package's list of commands.
-  await rm(join(fresh, "test"), { recursive: true });
-  await rm(join(fresh, "scripts/commands/sim.js"));
-  copyFileSync(join(root, "package.json"), join(fresh, "package.json"));
-  await chmod(fresh, 0o755);
-  if (existsSync(output)) await rename(output, former);
-  await rename(fresh, output);
-} finally {
-  for (const folder of [fresh, former]) await rm(folder, { recursive: true, force: true });
+  await rm(join(folder, "test"), { recursive: true });
+  await rm(join(folder, "scripts/commands/sim.js"));
+  for (const path of ["package.json", template]) {
+    await cp(join(root, path), join(folder, path), { recursive: true });
+  }
+  writeFileSync(join(folder, hashFile), hash);
+  await chmod(folder, 0o755);
+}
+
+function hashOfSources(): string {
+  const patterns = ["{node,scripts,simulator,compose}/**", "package.json", "tsconfig*.json"];
+  const files = globSync(patterns, { cwd: root, withFileTypes: true })
+    .filter((entry) => entry.isFile())
+    .map(({ parentPath, name }) => relative(root, resolve(root, parentPath, name)));
+  const all = createHash("sha256");
+  for (const file of files.toSorted()) {
+    all.update(`\0${file}\0`).update(readFileSync(join(root, file)));
+  }
+  return all.digest("hex");
 }
 
 function run(program: string, ...args: readonly string[]): void {
