@@ -1,15 +1,17 @@
 /** The npm package as its users get it: packed, and installed into a folder that knows nothing of the clone. */
 import { execFile } from "node:child_process";
+import { existsSync } from "node:fs";
 import { mkdir, mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
-import { dirname, join } from "node:path";
+import { dirname, join, resolve } from "node:path";
 import { promisify } from "node:util";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { findBasePort } from "../../scripts/testbed/cluster/ports.ts";
 
 const execute = promisify(execFile);
 const folder = await mkdtemp(join(tmpdir(), "dstack-cluster-package-"));
-const versions = ["20.20.2", "22.24.0", "24.21.0"];
+const oldest = "20.20.2";
+const versions = [oldest, "22.24.0", "24.21.0"];
 const installMs = 900_000;
 
 /** Calls the service of the guide, and one that is built in. Nothing of the project's own sources is checked. */
@@ -57,11 +59,8 @@ afterAll(() => rm(folder, { recursive: true, force: true }));
 test.each(versions)(
   "with Node.js %s a cluster starts and counts, and has a service of one's own",
   async (version) => {
-    const { PATH: path = "" } = process.env;
     const env = {
-      ...process.env,
-      PATH: `${await nodeOf(version)}:${path}`,
-      XDG_CACHE_HOME: join(folder, "cache"),
+      ...(await environmentWith(version)),
       DSTACK_CLUSTER_DATA_DIR: `cluster-${version}`,
       SERVICES: "toggles.ts",
     };
@@ -90,6 +89,45 @@ test.each(versions)(
   installMs,
 );
 
+test(
+  "a service from the template passes its tests, runs on a cluster and survives a killed leader",
+  async () => {
+    const env = await environmentWith(oldest);
+    const service = join(folder, "my-rooms");
+    const type = async (script: string, cwd = service) =>
+      (await execute("bash", ["-ec", script], { cwd, env })).stdout;
+    await type("npx dstack-cluster new my-rooms", folder);
+    // As a workspace it gets its own copy of the package, and shares that one's dependencies.
+    await type("npm pkg set 'workspaces[]=my-rooms'", folder);
+    await install(folder);
+    expect(await type("npm test")).toMatch(/^# pass 2$/m);
+
+    const readme = await readFile(join(service, "README.md"), "utf8");
+    const [, steps = ""] = /```sh\n(npm start.*?)```/s.exec(readme) ?? [];
+    const basePort = await findBasePort(3);
+    onTestFinished(async () => void (await type("npm stop")));
+    expect(steps).toContain("fault kill leader");
+    const shown = await type(
+      steps
+        .replace(/:808([123])/g, (_, digit) => `:${basePort + Number(digit) - 1}`)
+        .replace("--detach", `--detach --base-port ${basePort}`),
+    );
+    expect(shown).toContain('{"a1":{"guest":"Ada"}}');
+  },
+  installMs,
+);
+
+/** A user's environment with that Node.js, and without the programs of the clone. */
+async function environmentWith(version: string): Promise<NodeJS.ProcessEnv> {
+  const { PATH: path = "" } = process.env;
+  const outside = path.split(":").filter((entry) => !entry.startsWith(resolve("node_modules")));
+  return {
+    ...process.env,
+    PATH: [await nodeOf(version), ...outside].join(":"),
+    XDG_CACHE_HOME: join(folder, "cache"),
+  };
+}
+
 async function write(file: string, text: string): Promise<void> {
   await writeFile(join(folder, file), text);
 }
@@ -103,8 +141,10 @@ async function nodeOf(version: string): Promise<string> {
   const place = join(folder, `node-${version}`);
   const { platform, arch } = process;
   const source = `node${platform === "darwin" && arch === "arm64" ? "-bin" : ""}-${platform}-${arch}`;
-  await mkdir(place);
-  await writeFile(join(place, "package.json"), "{}");
-  await install(place, `${source}@${version}`);
+  if (!existsSync(place)) {
+    await mkdir(place);
+    await writeFile(join(place, "package.json"), "{}");
+    await install(place, `${source}@${version}`);
+  }
   return dirname(join(place, "node_modules", source, "bin/node"));
 }

@@ -48,7 +48,7 @@ export function overviewOf(
     "",
     `  contract ${deployment.contract} on chain ${deployment.chainId}`,
     `  owned by ${owner}, for which the chain signs`,
-    ...(services === "" ? [] : [`  with the services of ${services}`]),
+    ...(services === "" ? [] : [`  with the services of ${services}: see ${nodes[0]?.url}/docs`]),
     `  job book ${jobBook}, which asks the receipt verifier ${receiptVerifier}`,
     `  deployment book ${deploymentBook}, governance ${governance}`,
     `  quotes signed below ${shorter(root)}, with collateral at ${pccs}`,

@@ -1,0 +1,97 @@
+/** Makes a repository for a service from the files in `template/`. */
+import { readdir, readFile, rm, writeFile } from "node:fs/promises";
+import { basename, join, resolve } from "node:path";
+import { makeFolder } from "../../../node/src/folder.ts";
+import { isServiceName } from "../../../node/src/framework/builder.ts";
+import { services } from "../../../node/src/services/registry.ts";
+import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
+import { reasonOf } from "../../lib/failure.ts";
+import { shellWord } from "../../lib/shellWord.ts";
+import { command } from "./cli.ts";
+import { packOwnPackage, readOwnManifest } from "./ownPackage.ts";
+
+const template = join(import.meta.dirname, "template");
+/** Stands for the service's name in the template's files. */
+const placeholder = "my-service";
+
+export async function main(args: readonly string[]): Promise<Result> {
+  const [given = ""] = command().parse(args, { from: "user" }).args;
+  const folder = resolve(given);
+  const name = basename(folder);
+  requireUsableName(name);
+  await requireEmpty(folder);
+  const [made] = await makeFolder(folder);
+  try {
+    await fill(folder, name);
+  } catch (error) {
+    if (made !== undefined) await rm(made, { recursive: true });
+    throw error;
+  }
+  const text = [
+    `Made the service ${name}. Its README.md says more. Next:`,
+    `  cd ${shellWord(given)}`,
+    "  npm install",
+    "  npm test",
+    "  npm start",
+  ].join("\n");
+  const files = (await readdir(folder)).toSorted();
+  return { exitCode: exitCodes.done, document: { name, folder, files }, text };
+}
+
+function requireUsableName(name: string): void {
+  if (!isServiceName(name)) {
+    throw new UsageError(
+      `"${name}" cannot name a service: expected a lower-case letter, then up to 62 more, digits or hyphens, such as ${placeholder}`,
+    );
+  }
+  if (services.some((service) => service.name === name)) {
+    throw new UsageError(`yours would replace the built-in service ${name}; choose another name`);
+  }
+}
+
+/** A folder that has only git's own counts as empty. */
+async function requireEmpty(folder: string): Promise<void> {
+  const names = await readdir(folder).catch((error: NodeJS.ErrnoException) => {
+    if (error.code === "ENOENT") return [];
+    throw new UsageError(`${folder} cannot be used (${reasonOf(error)}); expected a new folder`);
+  });
+  const other = names.find((name) => name !== ".git");
+  if (other !== undefined) {
+    throw new UsageError(`${folder} has ${other} in it; expected a new or empty folder`);
+  }
+}
+
+async function fill(folder: string, name: string): Promise<void> {
+  const packed = await packOwnPackage(folder);
+  const manifest = JSON.stringify(await manifestOf(name, packed), null, 2);
+  await writeFile(join(folder, "package.json"), `${manifest}\n`);
+  for (const file of await readdir(template)) {
+    const text = await readFile(join(template, file), "utf8");
+    // npm leaves a .gitignore out of packages.
+    const target = file === "gitignore" ? ".gitignore" : file;
+    await writeFile(join(folder, target), text.replaceAll(placeholder, name));
+  }
+}
+
+async function manifestOf(name: string, packed: string): Promise<object> {
+  const { engines, devDependencies } = await readOwnManifest();
+  return {
+    name,
+    private: true,
+    type: "module",
+    engines,
+    scripts: {
+      // Compiled, because Node.js 20 runs no TypeScript. Nodes load the source.
+      test: "tsc && cd build && node --test",
+      start: "SERVICES=service.ts dstack-cluster start",
+      stop: "dstack-cluster stop",
+    },
+    dependencies: { "dstack-cluster": `file:${packed}` },
+    devDependencies: {
+      "@types/node": devDependencies["@types/node"],
+      typescript: devDependencies.typescript,
+    },
+    // swagger-ui-dist brings this package, whose install script only counts installations.
+    allowScripts: { "@scarf/scarf": false },
+  };
+}

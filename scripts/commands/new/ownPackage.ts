@@ -1,0 +1,43 @@
+/** This package as a file that npm installs. No registry has it, so a new service gets a copy. */
+import { execFile } from "node:child_process";
+import { cp, mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { promisify } from "node:util";
+
+type Manifest = {
+  readonly name: string;
+  readonly version: string;
+  readonly engines: object;
+  readonly bin: Readonly<Record<string, string>>;
+  readonly files: readonly string[];
+  readonly scripts?: object;
+  readonly devDependencies: { readonly "@types/node": string; readonly typescript: string };
+};
+
+const execute = promisify(execFile);
+const isClone = import.meta.url.endsWith(".ts");
+/** An installed package has this module one folder deeper, in `dist/`. */
+const root = join(import.meta.dirname, isClone ? "../../.." : "../../../..");
+
+export async function readOwnManifest(): Promise<Manifest> {
+  return JSON.parse(await readFile(join(root, "package.json"), "utf8"));
+}
+
+/** @returns the name of the file in `destination` */
+export async function packOwnPackage(destination: string): Promise<string> {
+  if (isClone) await execute(process.execPath, [join(root, "scripts/build/package.ts")]);
+  // npm would run `prepare`, whose sources an installed package lacks. So it packs a copy without scripts.
+  const { scripts: _, ...kept } = await readOwnManifest();
+  const copy = await mkdtemp(join(tmpdir(), "dstack-cluster-pack-"));
+  try {
+    for (const path of [...kept.files, ...Object.values(kept.bin), "LICENSE", "README.md"]) {
+      await cp(join(root, path), join(copy, path), { recursive: true });
+    }
+    await writeFile(join(copy, "package.json"), JSON.stringify(kept, null, 2));
+    await execute("npm", ["pack", "--pack-destination", destination], { cwd: copy });
+  } finally {
+    await rm(copy, { recursive: true, force: true });
+  }
+  return `${kept.name}-${kept.version}.tgz`;
+}

@@ -1,0 +1,35 @@
+/** What `new` refuses. `test/cluster/package.test.ts` runs what it makes. */
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterAll, expect, test } from "vitest";
+import { runCommand } from "../run.ts";
+
+const folder = mkdtempSync(join(tmpdir(), "new-"));
+afterAll(() => rmSync(folder, { recursive: true }));
+
+test.each([
+  ["My Service", "expected a lower-case letter"],
+  ["2nd", "expected a lower-case letter"],
+  ["jobs", "would replace the built-in service jobs"],
+])("the name %s is refused, and nothing is made", async (name, reason) => {
+  const ended = await runCommand(["new", join(folder, name)]);
+  expect(ended).toMatchObject({ code: 2, complaint: expect.stringContaining(reason) });
+  expect(readdirSync(folder)).not.toContain(name);
+});
+
+test("a file, or a folder with something in it, stays as it is", async () => {
+  const used = join(folder, "used");
+  mkdirSync(used);
+  writeFileSync(join(used, "notes"), "mine");
+  expect(await runCommand(["new", used])).toMatchObject({
+    code: 2,
+    complaint: `error: ${used} has notes in it; expected a new or empty folder\n`,
+  });
+  expect(await runCommand(["new", join(used, "notes")])).toMatchObject({
+    code: 2,
+    complaint: expect.stringContaining("expected a new folder"),
+  });
+  expect(readdirSync(used)).toEqual(["notes"]);
+  expect(readFileSync(join(used, "notes"), "utf8")).toBe("mine");
+});
