@@ -39,6 +39,25 @@ test("the guide leads from nothing to a service on a cluster", () => {
   expect(blocks.filter(([, , language]) => language === "json")).toHaveLength(3);
 });
 
+test("its timer ends a trial after a minute, and starts the effect", () => {
+  const program = `
+    import { inMemory } from "dstack-cluster/testing";
+    import { trials } from "./trials.ts";
+    const cluster = inMemory([trials], 0);
+    const body = { hook: "https://hooks.example/ended" };
+    const { endsMs } = cluster.call("POST /trials/:name", { params: { name: "ada" }, body }).body;
+    await cluster.advance(endsMs);
+    console.log(JSON.stringify({ endsMs, effects: cluster.effects() }));`;
+  const printed = execFileSync(process.execPath, ["--input-type=module", "--eval", program], {
+    cwd: folder,
+    encoding: "utf8",
+  });
+  expect(JSON.parse(printed)).toMatchObject({
+    endsMs: 60_000,
+    effects: [{ name: "tell", input: { name: "ada", hook: "https://hooks.example/ended" } }],
+  });
+});
+
 test("the service that it builds is, but for its name, the flags that the project has", () => {
   const [, built = ""] = /`toggles.ts`:\n\n```ts\n(.*?)```/s.exec(guide) ?? [];
   const own = readFileSync("node/src/services/flags/index.ts", "utf8");
