@@ -44,7 +44,7 @@ export function command(): Command {
     ],
     ends: ["admitted", "refused: no such user, or not a machine that the cluster accepts"],
   })
-    .argument("<url>", "of a node that speaks TLS", httpUrl)
+    .argument("<url>", "the URL of a node that speaks TLS", httpUrl)
     .option("--dir <folder>", "where the two files go", folder, ".")
     .option("--contract <address>", "refuses any other cluster", address)
     .addOption(

@@ -19,11 +19,11 @@ type Parsed = {
 
 export function changeCommand(about: Omit<About, "ends">): Command {
   return newCommand({ ...about, ends: ["it is done", "it was refused, or is not done in time"] })
-    .addOption(dataDirOption("whose cluster"))
+    .addOption(dataDirOption("the cluster's data directory"))
     .addOption(
       new Option(
         "--timeout <seconds>",
-        "how long to wait for the end; it goes on afterwards (default: 60, more with slow blocks)",
+        "how long to wait; the change goes on afterwards (default: 60, more with slow blocks)",
       ).argParser((text) => wholeNumber(text, 1, timeoutSecondsMax)),
     );
 }

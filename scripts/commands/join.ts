@@ -7,7 +7,7 @@ export function command(): Command {
   return changeCommand({
     name: "join",
     description: "Adds a node to the running cluster, and waits until it serves as a member.",
-    examples: [["join", "node4 comes to node1, node2 and node3"]],
+    examples: [["join", "adds node4 to a cluster of three"]],
   });
 }
 

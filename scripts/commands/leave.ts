@@ -10,12 +10,12 @@ export function command(): Command {
     description:
       "Has the leader remove a node, and ends its process once the others go on without it.",
     examples: [
-      ["leave 2", "node2 goes"],
-      ["leave 3 --forget", "strikes off node3, which was revoked or removed"],
+      ["leave 2", "removes node2"],
+      ["leave 3 --forget", "forgets node3, which was revoked or removed"],
     ],
   })
     .addArgument(new Argument("<node>", "its number, such as 2 for node2").argParser(nodeNumber))
-    .option("--forget", "for one that is not a member any more: end it and strike it off", false);
+    .option("--forget", "for a node that is no longer a member: stop it and forget it", false);
 }
 
 export function main(args: readonly string[]): Promise<Result> {

@@ -25,18 +25,18 @@ export function command(): Command {
     description:
       "Signs in to a cluster's store with a wallet, and prints the token for an hour. The contract's owner " +
       "is root; any other wallet is the user of its address, as root has added it.",
-    notes: "The token goes into the header Authorization of whatever is asked.",
+    notes: "Send the token in the Authorization header of each request.",
     examples: [
       ["login https://node.example --account operator", "with a keystore of Foundry's"],
       ["login http://127.0.0.1:8081 --unlocked 0x…", "as the owner that `start` names"],
     ],
     ends: ["signed in", "refused, or not the node that was meant"],
-  }).argument("<url>", "of a node, as the contract lists it", httpUrl);
+  }).argument("<url>", "a node's URL, as the contract lists it", httpUrl);
   return withSigner(unsigned, "or has the development chain of --rpc sign")
     .addOption(
       new Option("--rpc <url>", "that chain (default: the local cluster's)").env("ETH_RPC_URL"),
     )
-    .addOption(dataDirOption("of the local cluster"))
+    .addOption(dataDirOption("the local cluster's data directory"))
     .option("--contract <address>", "refuses any other cluster", address)
     .option("--pin <sha256//…>", "the node's TLS key, as `verify` prints it");
 }

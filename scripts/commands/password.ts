@@ -11,7 +11,7 @@ export function command(): Command {
     name: "password",
     description: "Reads a password from the standard input, and prints what ROOT_PASSWORD takes.",
     notes:
-      "The text in which it will stand is public. Choose one that nobody guesses, as `openssl rand -hex 16` makes it.",
+      "The hash will be public. Choose a password that nobody guesses, such as one from `openssl rand -hex 16`.",
     examples: [["password < secret.txt", "then deploy ROOT_PASSWORD=scrypt:…"]],
   });
 }

@@ -15,16 +15,17 @@ export function command(): Command {
     name: "status",
     description: "Shows the cluster that `start` or `docker compose up` runs from here.",
     examples: [
-      ["status", "a line a node: what it is, whom it follows, whether it serves"],
+      ["status", "each node's slot, role, leader and health"],
       ["status --json | jq .nodes[].status.role", "for programs"],
     ],
     ends: ["every node serves", "one does not, or nothing runs"],
   })
-    .addOption(dataDirOption("whose cluster, of those of `start`"))
+    .addOption(dataDirOption("the data directory of a cluster of `start`"))
     .addOption(
-      new Option("--compose <project>", "the one of `docker compose up`, by its name").conflicts(
-        "dataDir",
-      ),
+      new Option(
+        "--compose <project>",
+        "the project name of a cluster of `docker compose up`",
+      ).conflicts("dataDir"),
     );
 }
 

@@ -62,7 +62,7 @@ export function command(): Command {
       address,
     )
     .addOption(new Option("--rpc <url>", "its chain").env("ETH_RPC_URL"))
-    .addOption(dataDirOption("of the local cluster"))
+    .addOption(dataDirOption("the local cluster's data directory"))
     .option("--yes", "sends without asking first", false);
   return withSigner(unsigned).option("--calldata", "or prints the calls, for a multisig", false);
 }

@@ -51,7 +51,11 @@ export function withSigner(
   return command
     .option("--account <name>", "signs with this keystore of Foundry's")
     .option("--keystore <file>", "or with this one")
-    .addOption(new Option("--password-file <file>", "of the keystore").env("ETH_PASSWORD"))
+    .addOption(
+      new Option("--password-file <file>", "a file with the keystore's password").env(
+        "ETH_PASSWORD",
+      ),
+    )
     .option("--ledger", "or with a Ledger", false)
     .option("--trezor", "or with a Trezor", false)
     .option("--unlocked <address>", unlocked, address);

@@ -81,7 +81,7 @@ export function newCommand({ name, description, examples, notes, ends }: About):
   };
   return new Command(`dstack-cluster ${name}`)
     .description(description)
-    .option(jsonFlag, "prints one JSON document, also where it fails")
+    .option(jsonFlag, "prints one JSON document, even on failure")
     .helpOption("-h, --help", "show this help")
     .helpCommand(false)
     .allowExcessArguments(false)

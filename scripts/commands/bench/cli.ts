@@ -38,18 +38,18 @@ export function command(): Command {
     ends: ["measured", "something failed"],
   });
   const options = [
-    new Option("--seconds <count>", "of each load")
+    new Option("--seconds <count>", "how long each load runs")
       .argParser((text) => wholeNumber(text, 1, 600))
       .default(10),
     new Option(
       "--warm-up <count>",
-      "of puts before the first load, in seconds: until V8 has compiled what runs often, a put costs twice as much",
+      "seconds of puts before the first load: until V8 has compiled what runs often, a put costs twice as much",
     )
       .argParser((text) => wholeNumber(text, 1, 600))
       .default(10),
     new Option(
       "--connections <list>",
-      "with one call at a time on each; a load of each kind for each count",
+      "numbers of connections to measure with, each with one call at a time",
     )
       .argParser((text) => text.split(",").map((each) => wholeNumber(each, 1, 1_024)))
       .default(defaultConnections, defaultConnections.join(",")),

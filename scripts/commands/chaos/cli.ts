@@ -41,7 +41,7 @@ export function command(): Command {
   const chaos = newCommand({
     name: "chaos",
     description:
-      "Breaks a running cluster in every way it should bear, and checks that clients saw one copy.",
+      "Injects every fault that a cluster should survive, and checks that clients saw consistent data.",
     notes: `Faults:\n${faultList()}\n\nExit code 3: no violation, but not everything could be checked.`,
     examples: [
       ["chaos", "three nodes, a minute, a seed by the clock"],
@@ -75,13 +75,14 @@ export function command(): Command {
       false,
     ),
     new Option("--each", "each fault once, short, however long that takes").default(false),
-    new Option("--pause <ms>", "between a client's operations, on average")
+    new Option("--pause <ms>", "the average pause between a client's operations")
       .argParser((text) => wholeNumber(text, 0, 10_000))
       .default(20),
     new Option("--out <dir>", "where each run gets a folder of its own").default(".chaos"),
-    new Option("--base-port <port>", "of node1; others follow (default: free ones)").argParser(
-      (text) => wholeNumber(text, 1_024, basePortMax),
-    ),
+    new Option(
+      "--base-port <port>",
+      "node1's port; the others count up from it (default: free ones)",
+    ).argParser((text) => wholeNumber(text, 1_024, basePortMax)),
     new Option("--keep-disks", "keep the nodes' disks, as where a check does not pass").default(
       false,
     ),

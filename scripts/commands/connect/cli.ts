@@ -18,7 +18,7 @@ const portOfEtcd = 2_379;
 const notes = `
 It listens on 127.0.0.1 alone, for HTTP/1.1 and gRPC without TLS, and hands each connection to the next member that
 has passed \`verify\`, by the TLS key in its quote. It verifies again when a member has started anew, and every few
-minutes: who passes no longer loses its connections.
+minutes: a member that no longer passes loses its connections.
 
 With --cert and --key it shows members a certificate, as \`admission\` writes it: then every program of this machine
 that speaks with it is that user. The files are read again for each connection.
@@ -39,7 +39,8 @@ export function parseConnectOptions(args: readonly string[]): ConnectOptions {
 export function command(): Command {
   const connect = newCommand({
     name: "connect",
-    description: "Leads programs of this machine to a cluster's enclaves, which it verifies.",
+    description:
+      "A local proxy: verifies a cluster's members, and forwards connections to their enclaves.",
     notes,
     examples: [
       ["connect 0x… --rpc https://eth.example", "then: etcdctl get greeting"],
@@ -50,6 +51,6 @@ export function command(): Command {
   });
   return withVerifyOptions(connect)
     .option("--port <port>", "where to listen", (text) => wholeNumber(text, 1, 65_535), portOfEtcd)
-    .option("--cert <file>", "a client's certificate, which says to members who speaks")
-    .option("--key <file>", "and its key");
+    .option("--cert <file>", "a client certificate to sign in with")
+    .option("--key <file>", "the certificate's private key");
 }

@@ -14,7 +14,7 @@ export function command(): Command {
       "Shows a story from its beginning to its end, on a cluster of its own that is gone afterwards. `work`: a job with " +
       "an input is funded on a chain, done by a worker, confirmed, and paid by proof alone, while the leader is killed twice.",
     examples: [["demo work", "in about a minute"]],
-    ends: ["it went as told", "it did not"],
+    ends: ["it succeeded", "it did not"],
   })
     .argument("<story>", "work", story)
     .option(

@@ -148,7 +148,7 @@ function withCluster(command: Command): Command {
     .addOption(tokenOption("for a cluster with permissions on"))
     .option("--rpc <url>", "the chain (default: the local cluster's)", httpUrl)
     .option("--contract <address>", "of the cluster that is meant", address)
-    .addOption(dataDirOption("of the local cluster"));
+    .addOption(dataDirOption("the local cluster's data directory"));
 }
 
 function withTimeout(command: Command): Command {

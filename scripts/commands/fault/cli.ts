@@ -30,13 +30,13 @@ const timeoutSecondsMax = 3_600;
 
 const notes = `
 A target is leader, follower, a number such as 2, or all; several may be named where it says so.
-Each command prints the cluster before and after, once the cluster has come to terms with it.
+Each command prints the cluster before and after, once the cluster has reacted.
 Where nothing runs on .cluster, it is the compose project that \`docker compose up\` runs from here.
 `;
 
 const examples = [
   ["fault kill leader", "another node takes over"],
-  ["fault heal", "all is as it should be again"],
+  ["fault heal", "undoes all faults"],
   ["fault pause 2", "node2 stands still"],
   ["fault resume", "and goes on"],
   ["fault save 3", "keep node3's disk, let it go on,"],
@@ -77,16 +77,17 @@ export function command(): Command {
 function commandFor(decide: (action: Action) => void): Command {
   const fault = newCommand({
     name: "fault",
-    description: "Breaks, by hand, one thing of a running cluster.",
+    description: "Injects one fault into a running cluster.",
     notes,
     examples,
     ends: ["done", "refused, failed or no reaction in time"],
   })
-    .addOption(dataDirOption("whose cluster, of those of `start`"))
+    .addOption(dataDirOption("the data directory of a cluster of `start`"))
     .addOption(
-      new Option("--compose <project>", "the one of `docker compose up`, by its name").conflicts(
-        "dataDir",
-      ),
+      new Option(
+        "--compose <project>",
+        "the project name of a cluster of `docker compose up`",
+      ).conflicts("dataDir"),
     )
     .addOption(new Option("--no-wait", "do not wait until the cluster has reacted"))
     .addOption(

@@ -51,19 +51,19 @@ export function addLeverCommands(command: Command, decide: Decide): void {
     );
   command
     .command("slow")
-    .description("everything between it and the others takes so much longer; 0: no more")
+    .description("delay its messages to and from the others by this long; 0 ends that")
     .argument("<target>", "a node", targetOf)
     .argument("<ms>", "each way", (text) => wholeNumber(text, 0, linkDelayMsMax))
     .action((target: Target, delayMs: number) => pull(target, { kind: "slow", delayMs }));
   command
     .command("lossy")
-    .description("so many packets in a hundred between it and the others get lost; 0: no more")
+    .description("lose this percentage of its packets; 0 ends that")
     .argument("<target>", "a node", targetOf)
     .argument("<percent>", "each way", (text) => wholeNumber(text, 0, 100))
     .action((target: Target, lossPercent: number) => pull(target, { kind: "lossy", lossPercent }));
   command
     .command("clock")
-    .description("set its wall clock wrong by so much; 0: right")
+    .description("shift its wall clock by this offset; 0 resets it")
     .argument("<target>", "a node", targetOf)
     .argument("<offset>", "such as +1h, -30m, 90s or 2d", readDuration)
     // Otherwise -30m would be taken for an option.

@@ -135,7 +135,7 @@ export async function claim(
   await account.send("claim the reward", { to: book, data });
 }
 
-/** The amount that `claim` would pay. Contracts of earlier releases pay only in this way; later ones pay coins at once. */
+/** The amount that `claim` would pay. Earlier contracts pay only in this way; later ones pay coins at once. */
 export async function creditIn(
   rpc: Endpoint,
   book: string,

@@ -95,7 +95,7 @@ export function withCluster(command: Command): Command {
     .option("--rpc <url>", "the chain (default: the local cluster's)", httpUrl)
     .option("--contract <address>", "speaks to no other cluster", address)
     .addOption(tokenOption("as `login` prints it, for a cluster with permissions on"))
-    .addOption(dataDirOption("of the local cluster"));
+    .addOption(dataDirOption("the local cluster's data directory"));
 }
 
 /** The commands with which a creator looks at a job and judges it. */

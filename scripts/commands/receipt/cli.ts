@@ -27,7 +27,7 @@ export function parseReceiptOptions(args: readonly string[]): ReceiptOptions {
 export function command(): Command {
   return newCommand({
     name: "receipt",
-    description: "Holds a receipt or a proof against the contract's roster; relies on no node.",
+    description: "Checks a receipt or a proof against the contract's members; relies on no node.",
     examples: [
       ["receipt receipt.json --on-chain", "of the cluster on this machine; asks its contract too"],
       ["receipt - --rpc URL --contract 0x…", "of any other, from the standard input"],
@@ -44,7 +44,7 @@ export function command(): Command {
       "the membership contract (default: the local cluster's)",
       address,
     )
-    .addOption(dataDirOption("of the local cluster"))
+    .addOption(dataDirOption("the local cluster's data directory"))
     .option("--on-chain", "asks the contract about the certificate as well", false);
 }
 

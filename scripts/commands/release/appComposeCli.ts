@@ -31,7 +31,7 @@ export function command(): Command {
     .argument("<NAME=value...>", "RPC_URLS and CONTRACT_ADDRESS at least", collectValues)
     .requiredOption("--release <version>", "what the nodes run, of those that are recorded")
     .option("--output <file>", "what to write", "app-compose.json")
-    .option("--record <file>", "of the releases", "compose/releases.json");
+    .option("--record <file>", "the file that lists the releases", "compose/releases.json");
 }
 
 /** Takes `NAME=value`, one after the other. @throws InvalidArgumentError */

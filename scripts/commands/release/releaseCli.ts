@@ -33,14 +33,14 @@ export function command(): Command {
     ],
     ends: ["recorded, or reproduced", "not"],
   })
-    .option("--version <version>", "of the release, as package.json has it", semanticVersion)
+    .option("--version <version>", "the release's version, as in package.json", semanticVersion)
     .option("--build <name>", "builds the image, to be pushed under this name", imageName)
     .option("--image <name@digest>", "takes an image that was pushed already", imageByDigest)
     .option("--check <version>", "builds a recorded release again and compares", semanticVersion)
     .option("--commit <revision>", "what is released", "HEAD")
-    .option("--base <image>", "that the image is built on (default: the Dockerfile's, by digest)")
+    .option("--base <image>", "the base image (default: the Dockerfile's, by digest)")
     .option("--oci <file>", "writes the image that is built as an OCI archive, to be pushed")
-    .option("--record <file>", "of the releases", "compose/releases.json");
+    .option("--record <file>", "the file that lists the releases", "compose/releases.json");
 }
 
 function problemOf(options: ReleaseOptions, commitGiven: boolean): string | null {

@@ -43,17 +43,17 @@ export function command(): Command {
     new Option("--clients <count>", "each writes some 20 times a second, and reads now and then")
       .argParser((text) => wholeNumber(text, 1, 256))
       .default(8),
-    new Option("--sample-every <seconds>", "of every node")
+    new Option("--sample-every <seconds>", "how often every node is sampled")
       .argParser((text) => positive(text, 3_600))
       .default(10),
-    new Option("--restarts [minutes]", "restart one node after another, so far apart")
+    new Option("--restarts [minutes]", "restart one node after another, at this interval")
       .argParser((text) => positive(text, 10_000))
       .preset("10")
       .default(null),
-    new Option("--base-port <port>", "of node1 (default: free ones)").argParser((text) =>
+    new Option("--base-port <port>", "node1's port (default: free ones)").argParser((text) =>
       wholeNumber(text, 1_024, 65_000),
     ),
-    new Option("--out <dir>", "for the samples").default(resolve(".soak", name)),
+    new Option("--out <dir>", "the folder for the samples").default(resolve(".soak", name)),
   ];
   for (const option of options) soak.addOption(option);
   return soak;

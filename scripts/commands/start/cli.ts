@@ -61,7 +61,7 @@ export function command(): Command {
     ).argParser((text) => wholeNumber(text, 1, nodeCountMax)),
     new Option(
       "--base-port <port>",
-      "of node1; others follow (default: as before, else 8081)",
+      "node1's port; the others count up from it (default: as before, else 8081)",
     ).argParser((text) => wholeNumber(text, 1_024, basePortMax)),
     new Option("--tls", "nodes speak TLS with clients, each by a key that its quote names"),
     new Option("--no-tls", "they speak plain HTTP (default: as before, else this)"),

@@ -34,20 +34,20 @@ export type StoreOptions = {
 };
 
 const notes = `
-The file holds all values unencrypted, each key on a line of its own as JSON; only you may read it. Where it is
-to stay, encrypt it: - is the standard output or input, for gpg, age and the like.
+The file holds all values unencrypted, each key on a line of its own as JSON; only you may read it. To keep it,
+encrypt it: - is the standard output or input, for gpg, age and the like.
 
-Keys alone are saved, not users, roles or leases. Keys with leases belong to somebody who kept them alive, as
-locks do: \`restore\` leaves them out, unless --leased has it bring them back, without leases.
+Keys alone are saved, not users, roles or leases. Keys with leases, such as locks, depend on a client that
+keeps them alive, so \`restore\` skips them. --leased restores them, without their leases.
 
 Keys below dstack-cluster/ hold the data of services. Both commands leave them out, and say so, unless --prefix
 names them: \`store save desks.jsonl --prefix dstack-cluster/desks/\`, and \`store restore\` with the same --prefix.
-What only its service writes, such as jobs and events, can be saved, but not restored.
+Guarded tables, such as jobs and events, can be saved but not restored.
 
-For a cluster that lost most of its machines, both also read the disk of a member that is left. Of several in one
+For a cluster that lost most of its machines, both also read the disk of a member that is left. Among several in one
 folder they take the one whose log reaches furthest.
 
-With permissions on, --user names who asks; the password stands in ETCDCTL_PASSWORD. Or --token, as \`login\` prints it.
+With permissions on, pass --user and set ETCDCTL_PASSWORD, or pass --token, as \`login\` prints it.
 `;
 
 /** @throws UsageError; HelpWanted for `--help` */
@@ -68,7 +68,7 @@ export function command(): Command {
 function commandFor(decide: (task: Task) => void): Command {
   const store = newCommand({
     name: "store",
-    description: "Saves the keys of a cluster, or of an etcd, and brings them back into any.",
+    description: "Saves the keys of a cluster or an etcd, and restores them to either.",
     notes,
     examples: [
       ["store save keys.jsonl", "of the cluster on this machine"],
@@ -80,18 +80,18 @@ function commandFor(decide: (task: Task) => void): Command {
     ],
     ends: ["all of it is done", "it failed, and says how far it came"],
   })
-    .option("--url <url>", "of a node or an etcd (default: the local cluster's)", httpUrl)
-    .option("--user <name>", "who asks")
-    .addOption(tokenOption("or the proof of it").conflicts("user"))
-    .option("--pin <key>", "sha256//…, the node's TLS key, as `verify` tells it", pin)
-    .option("--cacert <file>", "who vouches for an https URL")
-    .option("--cert <file>", "a client's certificate, where an etcd wants one")
-    .option("--key <file>", "and its key")
-    .addOption(dataDirOption("of the local cluster"));
+    .option("--url <url>", "the URL of a node or an etcd (default: the local cluster's)", httpUrl)
+    .option("--user <name>", "the user to sign in as")
+    .addOption(tokenOption("a login token, in place of --user").conflicts("user"))
+    .option("--pin <key>", "sha256//…, the node's TLS key, as `verify` prints it", pin)
+    .option("--cacert <file>", "the authority that signed an https URL's certificate")
+    .option("--cert <file>", "a client certificate, if the server requires one")
+    .option("--key <file>", "the certificate's private key")
+    .addOption(dataDirOption("the local cluster's data directory"));
   store
     .command("save")
     .description("write all keys of one revision to a file")
-    .argument("<file>", "a new one; - for standard output")
+    .argument("<file>", "a new file; - for standard output")
     .option(...prefixOption)
     .option("--from <dir>", "a stopped node's data directory, or a folder with several")
     .action((file: string, how: { readonly prefix: string; readonly from?: string }) =>
@@ -99,19 +99,19 @@ function commandFor(decide: (task: Task) => void): Command {
     );
   store
     .command("restore")
-    .description("put them; again after a failure, it goes on where it ended")
+    .description("write saved keys to the store; run it again to continue after a failure")
     .argument(
       "<file>",
       "what `save` wrote, - for standard input, or a data directory as of `save --from`",
     )
     .option(...prefixOption)
-    .option("--keep", "leaves keys that hold other values, and puts the rest", false)
+    .option("--keep", "keeps and lists keys that hold other values, and restores the rest", false)
     .addOption(
-      new Option("--overwrite", "also where a key holds another value")
+      new Option("--overwrite", "replaces keys that hold other values")
         .default(false)
         .conflicts("keep"),
     )
-    .option("--leased", "also keys that had leases, now without", false)
+    .option("--leased", "also restores keys that had leases, without their leases", false)
     .action((file: string, { keep, overwrite, ...how }: Restoring) => {
       const others = keep ? "keep" : overwrite ? "overwrite" : "refuse";
       decide({ kind: "restore", file, others, ...how });
@@ -126,7 +126,7 @@ type Restoring = {
   readonly leased: boolean;
 };
 
-const prefixOption = ["--prefix <text>", "only keys that begin so", ""] as const;
+const prefixOption = ["--prefix <text>", "only keys with this prefix", ""] as const;
 
 function pin(text: string): string {
   if (/^sha256\/\/[A-Za-z0-9+/]{43}=$/.test(text)) return text;

@@ -76,13 +76,18 @@ export function command(): Command {
 export function withVerifyOptions(command: Command): Command {
   const placed = command
     .argument("[target]", "a node's URL or the contract's address (default: the local cluster)")
-    .option("--rpc <url>", "the chain; repeatable: all must say the same", httpUrls, [])
+    .option(
+      "--rpc <url>",
+      "an RPC endpoint of the chain; if repeated, all must agree",
+      httpUrls,
+      [],
+    )
     .option(
       "--contract <address>",
-      "the contract that a node's URL must belong to; the node's own word verifies nothing",
+      "the contract that the node must belong to; without it a node's URL never passes",
       address,
     );
-  return withStandards(placed).addOption(dataDirOption("of the local cluster"));
+  return withStandards(placed).addOption(dataDirOption("the local cluster's data directory"));
 }
 
 /** The options that say which quotes of a cluster are accepted. @see Standards */
@@ -90,7 +95,7 @@ export function withStandards(command: Command): Command {
   return command
     .option(
       "--root <file>",
-      "whom to trust, PEM or DER; dev: the local cluster's simulator (default: Intel's)",
+      "the root certificate to trust, PEM or DER; dev: the local cluster's simulator (default: Intel's)",
     )
     .option(
       "--pccs <url>",
@@ -102,16 +107,21 @@ export function withStandards(command: Command): Command {
       "SWHardeningNeeded",
     ])
     .option("--measurements <file>", "OS images to accept, as OS_MEASUREMENTS lists them")
-    .option("--compose-hash <hex>", "to accept, of those allowed; repeatable", composeHashes, [])
+    .option(
+      "--compose-hash <hex>",
+      "accepts only this one of the allowed hashes; repeatable",
+      composeHashes,
+      [],
+    )
     .option(
       "--max-age <seconds>",
-      "since a quote's block was up to date",
+      "the greatest age of a quote, by its block",
       seconds,
       defaults.maxAgeSeconds,
     )
     .option(
       "--timeout <seconds>",
-      "for each answer, and for members to agree",
+      "how long to wait for each answer, and for members to agree",
       seconds,
       defaults.timeoutSeconds,
     );

@@ -72,7 +72,7 @@ function withoutPolicy(): Command {
       "the cluster's chain, to be paid there (default: the local cluster's)",
       httpUrl,
     )
-    .addOption(dataDirOption("of the local cluster"))
+    .addOption(dataDirOption("the local cluster's data directory"))
     .option("--key <file>", "its private key, made if there is none", "worker.key")
     .option("--agent <endpoint>", "works as the member whose guest agent this is, by its wallet")
     .option("--wallet-secret <file>", "of that member, where it has WALLET_SECRET")
