@@ -55,15 +55,15 @@ function nameOf({ call: { target, shape }, count }: Measured): string {
 }
 
 function tableOf(measured: readonly Measured[]): string {
-  const worst = measured.toSorted((a, b) => b.pauseMs - a.pauseMs).slice(0, rowsShown);
+  const worst = measured.toSorted((a, b) => b.workedMs - a.workedMs).slice(0, rowsShown);
   const rows = worst.map((each) => [
-    String(each.pauseMs),
     String(each.workedMs),
+    String(each.pauseMs),
     String(each.waitMs),
     each.changedLeader ? "changed" : "",
     each.answers.join(" "),
     nameOf(each),
   ]);
-  const head = ["pause ms", "at work", "others wait", "leader", "answer", "call"];
+  const head = ["at work ms", "pause", "others wait", "leader", "answer", "call"];
   return [`${measured.length} calls, the worst first`, ...columns([head, ...rows])].join("\n");
 }

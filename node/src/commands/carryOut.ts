@@ -7,6 +7,7 @@
 import { reasonOf } from "../errors.ts";
 import { bytesIn } from "../store/codec.ts";
 import type { Sha256 } from "../store/stateTree.ts";
+import type { Steps } from "../store/steps.ts";
 import { EtcdError, isDenial } from "./etcd/errors.ts";
 import { everything } from "./etcd/rights.ts";
 import { MalformedError } from "./etcd/wire.ts";
@@ -34,20 +35,20 @@ export type CarryOutOptions = {
   readonly formerRecordOf?: ((request: Request) => FormerRecord | null) | undefined;
 };
 
-export function carryOut(
+export function* carryOut(
   transaction: Transaction,
   request: Request,
   { sha256, keysMax, handlers, formerRecordOf }: CarryOutOptions,
-): Outcome {
+): Steps<Outcome> {
   const { idempotencyKey: key } = request;
-  if (key === null) return run(transaction, request, { added: handlers });
+  if (key === null) return yield* run(transaction, request, { added: handlers });
   const fingerprint = sha256(bytesIn(`${request.service} ${request.command}`));
   const known = recall(transaction, key);
   if (known !== null) {
     // Return the earlier outcome only to a caller who may still make this request.
     if (transaction.rights !== everything) {
-      const again = run(transaction, request, { added: handlers, isRepeated: true });
-      transaction.undo();
+      const again = yield* run(transaction, request, { added: handlers, isRepeated: true });
+      yield* transaction.undo();
       if (again.kind === "refused" && again.fault.code === "command.denied") return again;
     }
     if (known.fingerprint === fingerprint) return known.outcome;
@@ -58,7 +59,7 @@ export function carryOut(
     const { outcome } = known;
     return outcome.kind === "refused" ? outcome : { ...outcome, result: former.resultOf(outcome) };
   }
-  const outcome = run(transaction, request, { added: handlers });
+  const outcome = yield* run(transaction, request, { added: handlers });
   // A request that failed because of a defect, or was denied, may succeed another time.
   if (outcome.kind === "applied" || outcome.fault.code === "command.refused") {
     const { index } = transaction.place;
@@ -66,7 +67,7 @@ export function carryOut(
       remember(transaction, key, { index, fingerprint, outcome }, keysMax);
     } catch (error) {
       // After what the request wrote, there is no room left for its answer.
-      transaction.undo();
+      yield* transaction.undo();
       if (!(error instanceof EtcdError)) throw error;
       return { kind: "refused", fault: { code: "command.refused", reason: error.message } };
     }
@@ -74,22 +75,23 @@ export function carryOut(
   return outcome;
 }
 
-function run(
+function* run(
   transaction: Transaction,
   request: Request,
   how: { readonly added: Handlers | undefined; readonly isRepeated?: boolean },
-): Outcome {
+): Steps<Outcome> {
   try {
-    const ran = handle(transaction, request, how);
+    const begun = handle(transaction, request, how);
+    const ran = "kind" in begun ? begun : yield* begun;
     if (ran.kind === "applied") {
       transaction.requireRoom();
       const { index, term } = transaction.place;
       return { kind: "applied", index, term, result: ran.result };
     }
-    transaction.undo();
+    yield* transaction.undo();
     return { kind: "refused", fault: { code: "command.refused", reason: ran.reason } };
   } catch (error) {
-    transaction.undo();
+    yield* transaction.undo();
     return { kind: "refused", fault: faultOf(error, request) };
   }
 }

@@ -18,6 +18,7 @@ import {
 } from "../store/keyspace.ts";
 import { countWithin } from "../store/sortedRuns.ts";
 import type { Sha256 } from "../store/stateTree.ts";
+import { finish } from "../store/steps.ts";
 import { emptyStore, type Store } from "../store/store.ts";
 import { type SpaceName, saltBytes } from "../store/writes.ts";
 import { carryOut } from "./carryOut.ts";
@@ -44,7 +45,7 @@ export function applyFormer(
 ): Outcome | null {
   const transaction = layingTransaction(store, place, note);
   const request = decodeRequest(payload);
-  const outcome = request === null ? null : carryOut(transaction, request, { sha256 });
+  const outcome = request === null ? null : finish(carryOut(transaction, request, { sha256 }));
   forget(transaction, Number.POSITIVE_INFINITY, place.index - windowEntries + 1);
   return outcome;
 }
@@ -127,8 +128,9 @@ function layingTransaction(store: Store, place: Place, note: Note): Transaction 
         unlay(store[space], version.key);
         note(space, { ...version, value: null });
       }
-      return deleted;
     },
+    deleteInSteps: notInFormerLogs,
+    visitInSteps: notInFormerLogs,
     compact: () => undefined,
     leaseTimes: timeless,
     lookup: () => null,
@@ -136,6 +138,10 @@ function layingTransaction(store: Store, place: Place, note: Note): Transaction 
     rights: everything,
     requireRoom: () => undefined,
     // The only service in these logs writes last.
-    undo: () => undefined,
+    *undo() {},
   };
+}
+
+function notInFormerLogs(): never {
+  throw new Error("a log of version 0.1 has only commands of the counter");
 }

@@ -1,4 +1,5 @@
 /** Finds the handler for a command: in etcd's API, or in the services that the node was started with. */
+import type { Steps } from "../store/steps.ts";
 import { raiseVersion } from "./clusterVersion.ts";
 import { increment } from "./counter.ts";
 import { authHandlers } from "./etcd/authHandlers.ts";
@@ -14,8 +15,14 @@ export type Outcome =
 /**
  * @param isRepeated this command already has an answer, which its caller gets unless the handler throws a denial. All
  * writes are undone, so the handler only needs to check whether the caller may make the request.
+ * @returns steps where the work grows with the store. No other command runs between them, but the place in the log
+ * may move.
  */
-export type Handler = (transaction: Transaction, command: string, isRepeated: boolean) => Outcome;
+export type Handler = (
+  transaction: Transaction,
+  command: string,
+  isRepeated: boolean,
+) => Outcome | Steps<Outcome>;
 
 /** Handlers by the service name in requests. */
 export type Handlers = Readonly<Record<string, Handler>>;
@@ -34,7 +41,7 @@ export function handle(
     added = {},
     isRepeated = false,
   }: { readonly added?: Handlers | undefined; readonly isRepeated?: boolean },
-): Outcome {
+): Outcome | Steps<Outcome> {
   const candidates = Object.hasOwn(own, service) ? own : added;
   const handler = Object.hasOwn(candidates, service) ? candidates[service] : undefined;
   if (handler === undefined) return { kind: "refused", reason: `no service is named "${service}"` };

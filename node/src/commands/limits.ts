@@ -12,8 +12,8 @@ export const entryBytesMax = 7 * mebibyte;
 /** Maximum size of the keys and values in one answer to a client. */
 export const rangeBytesMax = 20 * mebibyte;
 /**
- * Maximum number of keys that a transaction with writes may read, as nobody else is served meanwhile. A transaction
- * that only reads runs in steps.
+ * Maximum number of keys that a transaction with writes may read, as all other writes wait meanwhile. A transaction
+ * that only reads has no such limit.
  */
 export const lookedAtMax = 1_000_000;
 /** Sorting compares each key about this often or more, so a sorted key counts this many times. */

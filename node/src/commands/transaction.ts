@@ -4,9 +4,10 @@
  */
 import type { Term } from "../consensus/state/ids.ts";
 import { type Bytes, type Interval, intersectionOf, isWithin, noBytes } from "../store/bytes.ts";
-import { type Version, versionAt, visitKeys } from "../store/keyspace.ts";
+import { type Version, versionAt, visitInSteps, visitKeys } from "../store/keyspace.ts";
 import { countWithin } from "../store/sortedRuns.ts";
-import { applyWrite, bytesOf, momentOf, returnTo, type Store } from "../store/store.ts";
+import type { Steps } from "../store/steps.ts";
+import { applyWrite, bytesOf, momentOf, partsOf, returnTo, type Store } from "../store/store.ts";
 import { roomOf, type SpaceName, type Write } from "../store/writes.ts";
 import { EtcdError } from "./etcd/errors.ts";
 import {
@@ -38,11 +39,23 @@ export type Transaction = {
   get(space: SpaceName, key: Bytes): Version | null;
   /** Visits keys in order until `visit` returns false. Nothing may be written meanwhile. */
   visit(space: SpaceName, interval: Interval, visit: (version: Version) => boolean): void;
+  /** The same for any number of keys. */
+  visitInSteps(
+    space: SpaceName,
+    interval: Interval,
+    visit: (version: Version) => boolean,
+  ): Steps<void>;
   /** The number of keys, at about 1 µs for 100,000. Includes deleted keys until they are compacted. */
   count(space: SpaceName, interval: Interval): number;
   put(space: SpaceName, key: Bytes, value: Bytes, lease?: Bytes): void;
-  /** @returns the versions that were deleted */
-  delete(space: SpaceName, interval: Interval): readonly Version[];
+  /** For a few keys. */
+  delete(space: SpaceName, interval: Interval): void;
+  /** For any number of keys. @param onDeleted called with each version that was deleted */
+  deleteInSteps(
+    space: SpaceName,
+    interval: Interval,
+    onDeleted?: (version: Version) => void,
+  ): Steps<void>;
   compact(revision: number): void;
   readonly leaseTimes: LeaseTimes;
   /** Reads the system's keys. */
@@ -54,7 +67,7 @@ export type Transaction = {
   /** Throws even if a service has caught the error of an earlier write. @throws EtcdError writesTooLarge */
   requireRoom(): void;
   /** Undoes all writes of this command. */
-  undo(): void;
+  undo(): Steps<void>;
 };
 
 /** The time left on leases, which only the leader knows. All times are in seconds. */
@@ -92,17 +105,39 @@ export function beginTransaction(
   let bytes = 0;
   const lookup = withOutside(lookupIn(store, newest), outside);
 
-  function write(written: Write): readonly Version[] {
-    requireRoom();
-    // Check this first, because undoing the deletion of very many keys takes long.
-    if (isGuarded(written)) throw new EtcdError("guardedKey");
-    const changed = applyWrite(store, written, before);
-    if (changed.length > 0 || written.kind === "compact") {
-      writes.push(written);
-      bytes += roomOf(written);
+  function write(written: Write): void {
+    requireAllowed(written);
+    if (applyWrite(store, written, before).length > 0 || written.kind === "compact")
+      record(written);
+  }
+
+  function* deleteInSteps(
+    space: SpaceName,
+    interval: Interval,
+    onDeleted?: (version: Version) => void,
+  ): Steps<void> {
+    const whole: Write = { kind: "delete", space, ...interval };
+    requireAllowed(whole);
+    let [parts, isRecorded] = [0, false];
+    for (const part of partsOf(store, whole)) {
+      if (parts > 0) yield;
+      parts += 1;
+      const deletions = applyWrite(store, part, before);
+      if (deletions.length > 0 && !isRecorded) record(whole);
+      isRecorded ||= deletions.length > 0;
+      for (const { previous } of deletions) if (previous !== null) onDeleted?.(previous);
     }
+  }
+
+  function requireAllowed(written: Write): void {
     requireRoom();
-    return changed;
+    if (isGuarded(written)) throw new EtcdError("guardedKey");
+  }
+
+  function record(written: Write): void {
+    writes.push(written);
+    bytes += roomOf(written);
+    requireRoom();
   }
 
   function isGuarded(written: Write): boolean {
@@ -131,28 +166,23 @@ export function beginTransaction(
     compacted: before.compacted,
     get: (space, key) => versionAt(store[space], key, newest),
     visit: (space, interval, visit) => visitKeys(store[space], interval, newest, visit),
+    visitInSteps: (space, interval, visit) => visitInSteps(store[space], interval, newest, visit),
     count: (space, interval) => countWithin(store[space].newest, interval),
     put(space, key, value, lease = noBytes) {
       const isFull = space === "data" && bytesOf(store).held > quotaBytes;
       if (isFull) throw new EtcdError("noSpace");
       write({ kind: "put", space, key, value, lease, salt: makeSalt() });
     },
-    delete(space, interval) {
-      const deleted: Version[] = [];
-      // `flatMap` would take a tenth of the time that the whole deletion takes.
-      for (const { previous } of write({ kind: "delete", space, ...interval })) {
-        if (previous !== null) deleted.push(previous);
-      }
-      return deleted;
-    },
-    compact: (revision) => void write({ kind: "compact", revision }),
+    delete: (space, interval) => write({ kind: "delete", space, ...interval }),
+    deleteInSteps,
+    compact: (revision) => write({ kind: "compact", revision }),
     leaseTimes,
     lookup,
     caller,
     rights: rightsOf(lookup, caller),
     requireRoom,
-    undo() {
-      returnTo(store, before);
+    *undo() {
+      yield* returnTo(store, before);
       writes.length = 0;
       bytes = 0;
     },

@@ -132,7 +132,8 @@ export type LogRecord = {
   readonly hash: string;
 };
 export type LogPage = {
-  readonly entries: readonly LogRecord[];
+  /** Each one is described only when it is taken. */
+  readonly entries: Iterable<LogRecord>;
   /** The first index in the log. Earlier entries are compacted into the snapshot. */
   readonly firstIndex: number;
   readonly lastIndex: number;

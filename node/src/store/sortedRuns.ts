@@ -114,6 +114,14 @@ export function countWithin<Item extends Keyed>(
   return count + (to === null ? end.length : placeIn(end, to));
 }
 
+/** A key about a thousand items into the interval; null if it has no more than that. */
+export function pageEndIn({ runs }: SortedRuns<Keyed>, { from, to }: Interval): Bytes | null {
+  const key = runs[runFor(runs, from) + runsInPage]?.[0]?.key ?? null;
+  return key !== null && (to === null || key < to) ? key : null;
+}
+
+const runsInPage = 3;
+
 /** The last run that begins at or before `key`, or the first run if none does. */
 function runFor(runs: readonly (readonly Keyed[])[], key: Bytes): number {
   let low = 0;

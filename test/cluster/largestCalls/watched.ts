@@ -41,7 +41,7 @@ export type Measured = {
   readonly tookMs: number;
   /** The longest pause of the leader's event loop. */
   readonly pauseMs: number;
-  /** How long the leader had a processor during that pause. Other processes caused the rest. */
+  /** The most processor time that it used in one pause. Other processes cause the rest of a pause. */
   readonly workedMs: number;
   /** The longest wait of the second client. */
   readonly waitMs: number;
@@ -87,10 +87,13 @@ export async function watchCluster(cluster: Cluster, folder: string) {
   }
 
   function longestPause(node: ClusterNode, beganMs: number, tookMs: number) {
-    const none = { endedMs: 0, pauseMs: 0, workedMs: 0 };
-    return pausesIn(pausesFileOf(folder, node.name))
-      .filter(({ endedMs, pauseMs }) => overlap(endedMs - pauseMs, pauseMs, beganMs, tookMs))
-      .reduce((longest, each) => (each.pauseMs > longest.pauseMs ? each : longest), none);
+    const pauses = pausesIn(pausesFileOf(folder, node.name)).filter(({ endedMs, pauseMs }) =>
+      overlap(endedMs - pauseMs, pauseMs, beganMs, tookMs),
+    );
+    return {
+      pauseMs: Math.max(0, ...pauses.map(({ pauseMs }) => pauseMs)),
+      workedMs: Math.max(0, ...pauses.map(({ workedMs }) => workedMs)),
+    };
   }
 
   return {

@@ -11,11 +11,8 @@ import type { Entry } from "../../../node/src/consensus/state/entry.ts";
 import { type Hash, hash } from "../../../node/src/consensus/state/ids.ts";
 import type { Replica } from "../../../node/src/consensus/state/replica.ts";
 import type { Snapshot } from "../../../node/src/consensus/state/snapshot.ts";
-import {
-  carryOut,
-  type OnDenied,
-  type Replicated,
-} from "../../../node/src/runtime/state/replicated.ts";
+import { createExecutor, type OnDenied } from "../../../node/src/runtime/state/executor.ts";
+import type { Replicated } from "../../../node/src/runtime/state/replicated.ts";
 import { type Bytes, bytesOf } from "../../../node/src/store/bytes.ts";
 import { changesAfter, versionAt } from "../../../node/src/store/keyspace.ts";
 import { finish } from "../../../node/src/store/steps.ts";
@@ -88,7 +85,7 @@ export function createApplied(
       return read(store, at, lookupIn(store, at.system));
     },
     lastChange: () => changeOf(machine.store(), before, machine.committed()),
-    carryOut: (propose, replica) => carryOut(machine, propose, replica, denied),
+    carryOut: (propose, replica) => createExecutor(machine)(propose, replica, denied),
     hashAt: (index) => hashes.get(index),
     apply({ index, term, timeMs, body }) {
       if (index !== appliedIndex + 1) {

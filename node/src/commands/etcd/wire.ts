@@ -58,14 +58,14 @@ function* writeSteps(to: Writer, schema: Message<unknown>, value: unknown): Step
     const { type } = field;
     const inner = typeof type === "function" ? type() : null;
     const values = field.repeated ? (held as readonly unknown[]) : [held];
-    if (inner === null || held === null) {
+    if ((inner === null && !field.repeated) || held === null) {
       writeMessage(to, { ...schema, fields: [[name, field]] }, value);
       continue;
     }
-    const isSmall = inner.fields.every(([, each]) => typeof each.type !== "function");
+    const isSmall = inner?.fields.every(([, each]) => typeof each.type !== "function");
     for (const each of values) {
       const begin = to.length;
-      if (isSmall) writeField(to, field, each);
+      if (inner === null || isSmall) writeField(to, field, each);
       else {
         writeTag(to, field);
         const lengthAt = beginPart(to);

@@ -7,32 +7,50 @@ import { clientWork } from "../../runtime/lib/clientWork.ts";
 import type { Steps } from "../../store/steps.ts";
 
 /** @throws by its promise: CallError overloaded if too many jobs wait already; what `work` throws */
-export type JobQueue = <Result>(work: () => Result) => Promise<Result>;
+export type JobQueue = {
+  <Result>(work: () => Result): Promise<Result>;
+  /** For a job that may take longer than a slice. */
+  inSteps<Result>(steps: Steps<Result>): Promise<Result>;
+};
 
 export function createJobQueue(waitingMax: number): JobQueue {
-  const waiting: (() => void)[] = [];
+  const waiting: Steps<void>[] = [];
 
   function* inOrder(): Steps<void> {
-    while (waiting.length > 0) {
-      waiting[0]?.();
+    for (let [job] = waiting; job !== undefined; [job] = waiting) {
+      yield* job;
       waiting.shift();
+      if (waiting.length === 0) return;
       yield;
     }
   }
 
-  return (work) => {
+  function inSteps<Result>(steps: Steps<Result>): Promise<Result> {
     if (waiting.length >= waitingMax) {
       return Promise.reject(overloaded(`${waitingMax} such requests are waiting already`));
     }
     return new Promise((resolve, reject) => {
-      waiting.push(() => {
-        try {
-          resolve(work());
-        } catch (error) {
-          reject(error);
-        }
-      });
+      waiting.push(settling(steps, resolve, reject));
       if (waiting.length === 1) void clientWork.runLater(() => clientWork.runSteps(inOrder()));
     });
-  };
+  }
+
+  return Object.assign(<Result>(work: () => Result) => inSteps(inOneStep(work)), { inSteps });
+}
+
+function* settling<Result>(
+  steps: Steps<Result>,
+  resolve: (result: Result) => void,
+  reject: (error: unknown) => void,
+): Steps<void> {
+  try {
+    resolve(yield* steps);
+  } catch (error) {
+    reject(error);
+  }
+}
+
+function* inOneStep<Result>(work: () => Result): Steps<Result> {
+  yield* [];
+  return work();
 }

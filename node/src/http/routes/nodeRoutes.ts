@@ -1,13 +1,16 @@
 /** The node's own routes, one row each, with their handlers. */
+
 import type { Context } from "hono";
+import { rangeBytesMax } from "../../commands/limits.ts";
 import { quoted } from "../../errors.ts";
 import { keysThatAre } from "../../framework/command.ts";
 import { CallError, overloaded } from "../../runtime/calls/calls.ts";
 import { written } from "../../runtime/proofs/proof.ts";
 import { reasonsIn } from "../../runtime/report/live.ts";
 import { summed } from "../../runtime/report/peersSummed.ts";
-import type { Consistency } from "../../runtime/service.ts";
+import type { Consistency, LogPage } from "../../runtime/service.ts";
 import { type Bytes, isWithin } from "../../store/bytes.ts";
+import type { Steps } from "../../store/steps.ts";
 import { networkOf } from "../load/fairQueue.ts";
 import { type Answer, answerJson, answerText } from "../message/answer.ts";
 import { readBody } from "../message/body.ts";
@@ -170,7 +173,23 @@ async function log({ service, jobs }: Parts, context: Context): Promise<Answer> 
     otherwise: latest,
   });
   const mayRead = readableBy(await rightsFor(service, shownIn(context)));
-  return jobs(() => answerJson(service.log(from, limit, mayRead)));
+  return jobs.inSteps(logSteps(() => service.log(from, limit, mayRead)));
+}
+
+/** A page ends early, after the entry with which it has grown as long as the longest answer of the store. */
+function* logSteps(read: () => LogPage): Steps<Answer> {
+  const { entries, ...bounds } = read();
+  const texts: string[] = [];
+  let length = 0;
+  for (const entry of entries) {
+    const { body } = answerJson(entry);
+    texts.push(body);
+    length += body.length;
+    if (length > rangeBytesMax) break;
+    yield;
+  }
+  const answer = answerJson(bounds);
+  return { ...answer, body: `{"entries":[${texts.join(",")}],${answer.body.slice(1)}` };
 }
 
 async function receipt({ service }: AppOptions, context: Context): Promise<Answer> {

@@ -11,13 +11,17 @@ export type Wanted = { readonly from: number; readonly limit: number; readonly m
 
 export function pageOf({ log, commitIndex }: Replica, { from, limit, mayRead }: Wanted): LogPage {
   const firstIndex = log.before.index + 1;
-  const entries: LogRecord[] = [];
+  const entries: Entry[] = [];
   for (let index = Math.max(from, firstIndex); index <= commitIndex; index += 1) {
     const entry = entryAt(log, index);
     if (entry === undefined || entries.length >= limit) break;
-    entries.push(recordOf(entry, mayRead));
+    entries.push(entry);
   }
-  return { entries, firstIndex, lastIndex: commitIndex };
+  return { entries: recordsOf(entries, mayRead), firstIndex, lastIndex: commitIndex };
+}
+
+function* recordsOf(entries: readonly Entry[], mayRead: MayRead): Generator<LogRecord, void> {
+  for (const entry of entries) yield recordOf(entry, mayRead);
 }
 
 function recordOf(entry: Entry, mayRead: MayRead): LogRecord {

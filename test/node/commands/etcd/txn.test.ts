@@ -30,14 +30,16 @@ function putOnLease(rights: Rights): number {
   grant(transaction, lease, 60);
   for (let at = 0; at < keysThere; at += 1) attach(transaction, lease, bytesOf(`k${at}`));
   let looks = 0;
-  const visit: typeof transaction.visit = (...given) => {
+  const visitInSteps: typeof transaction.visitInSteps = (...given) => {
     looks += 1;
-    transaction.visit(...given);
+    return transaction.visitInSteps(...given);
   };
   const success = Array.from({ length: 50 }, (_, at) =>
     create(requestOp, { request_put: create(putRequest, { key: bytesOf(`n${at}`), lease: 7n }) }),
   );
-  finish(txn(writingHands({ ...transaction, rights, visit }), create(txnRequest, { success })));
+  finish(
+    txn(writingHands({ ...transaction, rights, visitInSteps }), create(txnRequest, { success })),
+  );
   return looks;
 }
 

@@ -162,7 +162,7 @@ test("a page of the log shows marks, and checkpoints with what they say", () => 
     { from: 1, limit: 10, mayRead: () => true },
   );
   const place = { term: 1, time: 1_000 };
-  expect(page.entries).toEqual([
+  expect([...page.entries]).toEqual([
     { ...place, index: 1, kind: "mark", content: null, hash: log[0]?.hash },
     {
       ...place,
@@ -182,8 +182,8 @@ test("a page of the log shows what an increment came to, as the first release di
   const replica = boot(setupOf(bootOf(0)), { promised: null, snapshot: null, entries: log }, 0);
   const pageFor = (mayRead: boolean) =>
     replicated.page({ ...replica, commitIndex: 2 }, { from: 2, limit: 1, mayRead: () => mayRead });
-  expect(pageFor(true).entries).toMatchObject([{ application: "counter", result: 7 }]);
-  expect(pageFor(false).entries[0]).not.toHaveProperty("result");
+  expect([...pageFor(true).entries]).toMatchObject([{ application: "counter", result: 7 }]);
+  expect([...pageFor(false).entries][0]).not.toHaveProperty("result");
 });
 
 test("the state is captured after few entries as well, if they are large", () => {

@@ -1,0 +1,83 @@
+/**
+ * Executes clients' requests on the active leader, for as long as one turn of the event loop allows.
+ *
+ * A request that takes longer, such as the deletion of a million keys, goes on in the next turn. Later requests wait
+ * behind it, while reads and the members' messages do not.
+ */
+import type { CommandFault } from "../../commands/outcome.ts";
+import type { Proposed, StateMachine } from "../../commands/stateMachine.ts";
+import type { Place } from "../../commands/transaction.ts";
+import type { Propose, Ticket } from "../../consensus/input.ts";
+import type { Replica } from "../../consensus/state/replica.ts";
+import type { Steps } from "../../store/steps.ts";
+import type { ProposedRequests } from "../intake.ts";
+import { clientMsMax } from "../lib/clientWork.ts";
+
+export type PutBack = (commands: ProposedRequests["commands"]) => void;
+
+/** Called for a command that its caller may not execute. */
+export type OnDenied = (ticket: Ticket, fault: CommandFault) => void;
+
+/**
+ * Returns the requests' writes in the form that the core appends. On other members the core declines them.
+ *
+ * @param putBack gets the requests that this turn has no time for; without it there is no limit
+ */
+export type Executor = (
+  requests: ProposedRequests,
+  replica: Replica,
+  onDenied: OnDenied,
+  putBack?: PutBack,
+) => Propose;
+
+type Begun = {
+  readonly ticket: Ticket;
+  /** It moves when the core appends an entry of its own between two turns. */
+  readonly place: { -readonly [Name in keyof Place]: Place[Name] };
+  readonly steps: Steps<Proposed>;
+};
+
+const nothing = new Uint8Array();
+
+export function createExecutor(machine: StateMachine, turnMs = clientMsMax): Executor {
+  /** The request that was put back half done. It is dropped if another one comes first: its caller has given up. */
+  let paused: Begun | null = null;
+
+  function begin({ ticket, payload }: ProposedRequests["commands"][number], place: Place): Begun {
+    const former = paused;
+    paused = null;
+    if (former?.ticket !== ticket || former.place.term !== place.term) {
+      return { ticket, place, steps: machine.proposeInSteps(payload, place) };
+    }
+    Object.assign(former.place, place);
+    return former;
+  }
+
+  return (requests, { leadership, log }, onDenied, putBack) => {
+    if (leadership?.stage !== "active") {
+      paused = null;
+      const declined = requests.commands.map(({ ticket }) => ({ ticket, payload: nothing }));
+      return { ...requests, commands: declined };
+    }
+    const commands: Propose["commands"][number][] = [];
+    const endMs = performance.now() + turnMs;
+    const isOver = () => putBack !== undefined && performance.now() >= endMs;
+    let done = 0;
+    for (const request of requests.commands) {
+      if (done > 0 && isOver()) break;
+      const index = log.last.index + 1 + commands.length;
+      const begun = begin(request, { index, term: leadership.term, timeMs: requests.wallMs });
+      let next = begun.steps.next();
+      while (next.done !== true && !isOver()) next = begun.steps.next();
+      if (next.done !== true) {
+        paused = begun;
+        break;
+      }
+      done += 1;
+      if (next.value.payload === null) onDenied(request.ticket, next.value.fault);
+      else commands.push({ ticket: request.ticket, payload: next.value.payload });
+    }
+    if (done < requests.commands.length) putBack?.(requests.commands.slice(done));
+    return { ...requests, commands };
+  };
+}
