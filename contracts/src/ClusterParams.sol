@@ -15,6 +15,9 @@ import {IClusterParams, NamedParameter, Parameter} from "./interfaces/IClusterPa
 ///
 /// WHO MAY: the owner set; anyone read.
 contract ClusterParams is Ownable2Step, IClusterParams {
+    /// @notice Version 1 of this contract has no such function.
+    uint256 public constant VERSION = 2;
+
     /// @inheritdoc IClusterParams
     uint64 public version;
     string[] private _names;

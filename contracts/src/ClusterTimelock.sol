@@ -9,7 +9,7 @@ import {Math} from "@openzeppelin/contracts/utils/math/Math.sol";
 ///
 /// WHO MAY: the governor schedule, cancel and execute. Once it is created, nobody administers it but itself.
 contract ClusterTimelock is TimelockController {
-    /// @notice Of these rules. Contracts from before there were versions have no such function.
+    /// @notice Version 1 of this contract has no such function.
     uint256 public constant VERSION = 2;
     /// @notice `updateDelay` takes more, and this long is waited all the same.
     uint256 public constant DELAY_MAX = 3 days;

@@ -17,6 +17,9 @@ import {Time} from "@openzeppelin/contracts/utils/types/Time.sol";
 /// WHO MAY: holders send, burn, and allow others to. `ClusterGovernor` counts no votes of the token's own, but
 /// those of `ClusterStaking`; of the token it takes how much there was.
 contract ClusterToken is ERC20Burnable, ERC20Permit, ERC20Votes {
+    /// @notice Version 1 of this contract has no such function.
+    uint256 public constant VERSION = 2;
+
     constructor(string memory name, string memory symbol, address holder, uint256 supply)
         ERC20(name, symbol)
         ERC20Permit(name)

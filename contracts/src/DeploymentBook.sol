@@ -15,6 +15,8 @@ import {Deployment, IDeploymentBook} from "./interfaces/IDeploymentBook.sol";
 ///
 /// WHO MAY: the owner deploy, scale and remove; anyone read.
 contract DeploymentBook is Ownable2Step, IDeploymentBook {
+    /// @notice Version 1 of this contract has no such function.
+    uint256 public constant VERSION = 2;
     /// @notice Members keep it, as they do the image's name.
     uint256 public constant SPEC_BYTES_MAX = 4096;
     uint256 public constant IMAGE_BYTES_MAX = 512;

@@ -13,6 +13,9 @@ import {Held, StateLeaf, StatePath, StateTree} from "./libraries/StateTree.sol";
 /// `path.revision`. Whoever acts on that must refuse revisions older than the last one it acted on, or
 /// ask about the latest anchor.
 contract ReceiptVerifier {
+    /// @notice Version 1 of this contract has no such function.
+    uint256 public constant VERSION = 2;
+
     /// @notice The membership contract of the cluster.
     ICheckpoints public immutable MEMBERSHIP;
 

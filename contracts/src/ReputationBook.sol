@@ -11,6 +11,9 @@ import {IReputationBook, Reputation} from "./interfaces/IReputationBook.sol";
 ///
 /// WHO MAY: the writer count jobs, the owner name another writer.
 contract ReputationBook is Ownable2Step, IReputationBook {
+    /// @notice Version 1 of this contract has no such function.
+    uint256 public constant VERSION = 2;
+
     /// @inheritdoc IReputationBook
     address public writer;
     /// @inheritdoc IReputationBook

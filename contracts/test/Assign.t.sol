@@ -166,6 +166,17 @@ contract AssignTest is ClusterTest {
         assertEq(nft.tokenFor(wallets(1)), tokenId);
     }
 
+    /// The search starts at the newest token, and only the owner can mint newer ones.
+    function test_tokenFor_findsANewNodesTokenAtOnceAmongThousands() public {
+        for (uint256 i = 0; i < 2000; ++i) {
+            mintTo(OWNER);
+        }
+        address wallet = wallets(3);
+        uint256 own = mintTo(wallet);
+        assertEq(nft.tokenFor(wallet), own);
+        assertLt(vm.lastCallGas().gasTotalUsed, 30_000);
+    }
+
     function assignAndRegister() private {
         assignAndRegisterAs(0);
     }

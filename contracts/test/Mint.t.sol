@@ -93,4 +93,12 @@ contract MintTest is ClusterTest {
         vm.expectRevert(abi.encodeWithSelector(IERC721Errors.ERC721NonexistentToken.selector, 2));
         metadata.tokenURI(2);
     }
+
+    function test_aStrangerGetsNoTokenThatCouldCostAnOperatorItsSeat() public {
+        vm.deal(STRANGER, 1 ether);
+        vm.prank(STRANGER);
+        (bool isMinted,) = address(nft).call{value: 1 ether}(abi.encodeCall(nft.mint, (STRANGER)));
+        assertFalse(isMinted);
+        assertEq(nft.totalMinted(), 0);
+    }
 }

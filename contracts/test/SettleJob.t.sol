@@ -221,6 +221,23 @@ contract SettleJobTest is JobBookTest {
         assertEq(book.settlementKey(id), keyFor(address(book), id, funding));
     }
 
+    /// This is why a timelock should own the membership contract: its owner decides which code may join.
+    function test_theMembershipContractsOwnerTakesARewardOnlyWithAQuorumOfItsOwnNodes() public {
+        for (uint256 i = 3; i < 7; ++i) {
+            admitNode(i);
+        }
+        Proof memory proof = proofFor(id, confirmed(OWNER));
+        bytes32 digest = checkpointDigest(proof.checkpoint);
+        (proof.signers, proof.signatures) =
+        (0x38, bytes.concat(sign(3, digest), sign(4, digest), sign(5, digest)));
+        vm.expectRevert(abi.encodeWithSelector(ICheckpoints.QuorumNotReached.selector, 3, 4));
+        settle(id, OWNER, proof);
+
+        (proof.signers, proof.signatures) = (0x78, bytes.concat(proof.signatures, sign(6, digest)));
+        settle(id, OWNER, proof);
+        assertEq(earnedBy(OWNER, address(0)), 1 ether);
+    }
+
     /// @dev For WORKER.
     function refuses(Proof memory proof, bytes memory reason) private {
         vm.expectRevert(reason);

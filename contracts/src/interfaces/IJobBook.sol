@@ -69,6 +69,8 @@ interface IJobBook {
     event Claimed(address indexed token, address indexed account, uint256 amount);
     /// @notice Jobs that are created from now on pay this share of their rewards, in hundredths of a percent.
     event FeeSet(uint16 basisPoints, address receiver);
+    /// @notice Later rewards in this token must be at least `rewardMin`. Zero: it is no longer allowed.
+    event TokenAllowed(address indexed token, uint256 rewardMin);
     /// @notice A worker offers its machine, or says anew what it has.
     event WorkerRegistered(address indexed worker, Capabilities capabilities, string contact);
 
@@ -86,6 +88,9 @@ interface IJobBook {
     error NoReward();
     /// @notice So little of the chain's own coin pays for no job.
     error RewardTooSmall(uint256 reward, uint256 least);
+    /// @notice The jobs for tokens that are not allowed are used up. Pay in coins, or ask the membership
+    /// contract's owner to call `allowToken`.
+    error TokenNotAllowed(address token);
     /// @notice No job has this id.
     error UnknownJob(uint256 id);
     /// @notice The job was paid or refunded already.
@@ -160,6 +165,11 @@ interface IJobBook {
     /// @param receiver gets the fees of all jobs as they are paid; those that it refuses it can claim as any credit
     function setFee(uint16 basisPoints, address receiver) external;
 
+    /// @notice Allows any number of jobs with rewards in a token. All other tokens share 1,000 jobs. Only the
+    /// membership contract's owner may call it. Existing jobs are not affected.
+    /// @param rewardMin in the token's smallest unit; zero: the token is no longer allowed
+    function allowToken(address token, uint256 rewardMin) external;
+
     /// @notice Has the cluster know the caller as a worker. It is given jobs once the cluster hears from it.
     /// @param contact for people, such as an address of e-mail; at most 256 bytes with the GPU's model
     function registerWorker(Capabilities calldata capabilities, string calldata contact) external;
@@ -169,6 +179,9 @@ interface IJobBook {
 
     /// @notice What is kept of a job; all zero where there is none.
     function jobOf(uint256 id) external view returns (Job memory);
+
+    /// @notice The smallest reward in an allowed token; zero for other tokens.
+    function rewardMinOf(address token) external view returns (uint256);
 
     /// @notice What an account may claim.
     function creditOf(address token, address account) external view returns (uint256);

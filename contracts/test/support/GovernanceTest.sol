@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 pragma solidity 0.8.37;
 
-import {ClusterGovernance} from "../../src/ClusterGovernance.sol";
 import {ClusterGovernor, GovernorTerms} from "../../src/ClusterGovernor.sol";
 import {ClusterParams} from "../../src/ClusterParams.sol";
 import {ClusterStaking} from "../../src/ClusterStaking.sol";
@@ -9,6 +8,14 @@ import {ClusterTimelock} from "../../src/ClusterTimelock.sol";
 import {ClusterToken} from "../../src/ClusterToken.sol";
 import {NamedParameter, Parameter} from "../../src/interfaces/IClusterParams.sol";
 import {ClusterTest} from "./ClusterTest.sol";
+
+/// @dev Importing the contract itself would send all tests through the IR pipeline.
+interface IGovernance {
+    function TIMELOCK() external view returns (ClusterTimelock);
+    function STAKING() external view returns (ClusterStaking);
+    function GOVERNOR() external view returns (ClusterGovernor);
+    function PARAMS() external view returns (ClusterParams);
+}
 
 /// @notice All that a governed cluster has, and holders with a stake each: of 1,000 tokens ALICE has 300, BOB 200.
 abstract contract GovernanceTest is ClusterTest {
@@ -21,7 +28,7 @@ abstract contract GovernanceTest is ClusterTest {
     uint256 internal constant DELAY = 2 days;
 
     ClusterToken internal token;
-    ClusterGovernance internal governance;
+    IGovernance internal governance;
     ClusterTimelock internal timelock;
     ClusterStaking internal staking;
     ClusterGovernor internal governor;
@@ -37,7 +44,7 @@ abstract contract GovernanceTest is ClusterTest {
         parameters[0] = NamedParameter("SUSPECT_AFTER_MS", Parameter(1000, 300, 60_000));
         GovernorTerms memory terms =
             GovernorTerms(VOTING_DELAY, VOTING_PERIOD, 10 ether, 20, GUARDIAN);
-        governance = ClusterGovernance(
+        governance = IGovernance(
             vm.deployCode("ClusterGovernance.sol", abi.encode(token, DELAY, terms, parameters))
         );
         timelock = governance.TIMELOCK();

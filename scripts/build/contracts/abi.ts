@@ -5,7 +5,7 @@
  * `--check` writes nothing, and fails if a committed module differs from what the sources give.
  */
 import { execFileSync } from "node:child_process";
-import { readFileSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { foundryProgram } from "../../lib/foundry.ts";
@@ -81,8 +81,10 @@ function modules(): readonly (readonly [path: string, text: string])[] {
   ];
 }
 
+/** A contract that both compiler profiles build may have the profile in its artefact's name. */
 function artefactOf(contract: string): Artefact {
-  const path = join(root, `contracts/out/${contract}.sol/${contract}.json`);
+  const stem = join(root, `contracts/out/${contract}.sol/${contract}`);
+  const path = existsSync(`${stem}.default.json`) ? `${stem}.default.json` : `${stem}.json`;
   return JSON.parse(readFileSync(path, "utf8")) as Artefact;
 }
 

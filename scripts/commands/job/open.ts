@@ -4,6 +4,7 @@ import { rpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { keyIn } from "../../lib/key.ts";
 import { say } from "../../lib/terminal.ts";
 import { findJobAddresses } from "../../testbed/chain/jobBook.ts";
+import { versionOf } from "../../testbed/chain/version.ts";
 import { recordOfRunning } from "../../testbed/cluster/control/client.ts";
 import { layoutOf } from "../../testbed/cluster/layout.ts";
 import { nodeUrl, rpcUrlOf } from "../../testbed/cluster/node.ts";
@@ -44,6 +45,7 @@ export async function openJobs({ dataDir, key, ...where }: Where) {
   if (await endow(account, rpc)) say(`a development chain: ${account.address} got 10 ether`);
   const book =
     (await bookFollowedBy(market)) ?? (await findJobAddresses(rpc, market.contract)).jobBook;
+  await versionOf(rpc, book, "JobBook");
   return { market, account, rpc, book, content: contentOf(market) };
 }
 

@@ -2,7 +2,7 @@
 import { setTimeout as pause } from "node:timers/promises";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { viemAt } from "../../lib/viem.ts";
-import { reputationBookOf } from "../../testbed/chain/reputationBook.ts";
+import { findReputationBook } from "../../testbed/chain/reputationBook.ts";
 import type { Market } from "../work/market.ts";
 import { type Account, endow } from "./account.ts";
 import { create } from "./create.ts";
@@ -31,7 +31,7 @@ export async function createReputationBook(
 ): Promise<Created> {
   const writer = await writerOf(market);
   const chainId = await viemAt(rpc).getChainId();
-  const creation = reputationBookOf({ chainId, owner, writer });
+  const creation = await findReputationBook(rpc, { chainId, owner, writer });
   await create({ account, rpc }, "reputation book", creation);
   await endow({ address: writer }, rpc);
   return { chainId, book: creation.address, writer, owner };

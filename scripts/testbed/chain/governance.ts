@@ -13,6 +13,7 @@ import { type Build, buildFoundAt, currentBuild, type Pace } from "./builds/buil
 import { developer } from "./deploymentBook.ts";
 import { type Creation, creationOf } from "./factory.ts";
 import { clusterGovernanceAbi } from "./governance.bytecode.ts";
+import { versionOf } from "./version.ts";
 
 type Address = `0x${string}`;
 export type GovernanceContract = Creation & { readonly kind: "token" | "governance" };
@@ -104,8 +105,10 @@ const getters = {
 };
 export type GovernanceParts = Readonly<Record<keyof typeof getters, Address>>;
 
-/** @throws Error if there is no `ClusterGovernance` */
+/** @throws Error if there is no `ClusterGovernance`, or one of a later release */
 export async function governanceParts(rpc: Endpoint, governance: string): Promise<GovernanceParts> {
+  // It creates its parts, so they have its version.
+  await versionOf(rpc, governance, "ClusterGovernance");
   const parts = Object.entries(getters).map(async ([name, getter]) => {
     const call = { to: governance, data: AbiFunction.encodeData(getter) };
     const answer = answerAs(hexText, await rpc.call("eth_call", [call, "latest"]), name);

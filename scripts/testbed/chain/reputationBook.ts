@@ -2,8 +2,9 @@
 import * as AbiConstructor from "ox/AbiConstructor";
 import * as Hex from "ox/Hex";
 import { reputationBookAbi } from "../../../node/src/chain/abi/reputationBook.abi.ts";
+import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { type Build, buildFoundAt } from "./builds/build.ts";
 import { type Creation, creationOf } from "./factory.ts";
-import { reputationBookBytecode } from "./reputationBook.bytecode.ts";
 
 export type ReputationBookTerms = {
   readonly chainId: number;
@@ -13,10 +14,22 @@ export type ReputationBookTerms = {
   readonly writer: string;
 };
 
+/** The book with these terms, whichever build created it. If there is none yet, the one to create. */
+export async function findReputationBook(
+  rpc: Endpoint,
+  terms: ReputationBookTerms,
+): Promise<Creation> {
+  const createdBy = (build: Build) => reputationBookOf(terms, build);
+  return createdBy(await buildFoundAt(rpc, createdBy));
+}
+
 /** Each chain needs its own: nodes store their progress by the contract's address. */
-export function reputationBookOf({ chainId, owner, writer }: ReputationBookTerms): Creation {
+export function reputationBookOf(
+  { chainId, owner, writer }: ReputationBookTerms,
+  build: Build,
+): Creation {
   const bytecode = AbiConstructor.encode(AbiConstructor.fromAbi(reputationBookAbi), {
-    bytecode: reputationBookBytecode,
+    bytecode: build.bytecode.reputationBook,
     args: [owner as Hex.Hex, writer as Hex.Hex],
   });
   return creationOf(bytecode, Hex.fromNumber(chainId, { size: 32 }));

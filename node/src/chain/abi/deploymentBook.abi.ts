@@ -5,6 +5,7 @@ export const deploymentBookAbi = [
   { type: "constructor", inputs: [{ name: "owner", type: "address" }], stateMutability: "nonpayable" },
   { type: "function", name: "IMAGE_BYTES_MAX", inputs: [], outputs: [{ name: "", type: "uint256" }], stateMutability: "view" },
   { type: "function", name: "SPEC_BYTES_MAX", inputs: [], outputs: [{ name: "", type: "uint256" }], stateMutability: "view" },
+  { type: "function", name: "VERSION", inputs: [], outputs: [{ name: "", type: "uint256" }], stateMutability: "view" },
   { type: "function", name: "acceptOwnership", inputs: [], outputs: [], stateMutability: "nonpayable" },
   { type: "function", name: "deploy", inputs: [{ name: "name", type: "string" }, { name: "image", type: "string" }, { name: "replicas", type: "uint16" }, { name: "spec", type: "string" }], outputs: [], stateMutability: "nonpayable" },
   { type: "function", name: "deploymentOf", inputs: [{ name: "name", type: "string" }], outputs: [{ name: "", type: "tuple", components: [{ name: "image", type: "string" }, { name: "replicas", type: "uint16" }, { name: "spec", type: "string" }] }], stateMutability: "view" },

@@ -5,6 +5,7 @@ export const clusterTokenAbi = [
   { type: "constructor", inputs: [{ name: "name", type: "string" }, { name: "symbol", type: "string" }, { name: "holder", type: "address" }, { name: "supply", type: "uint256" }], stateMutability: "nonpayable" },
   { type: "function", name: "CLOCK_MODE", inputs: [], outputs: [{ name: "", type: "string" }], stateMutability: "view" },
   { type: "function", name: "DOMAIN_SEPARATOR", inputs: [], outputs: [{ name: "", type: "bytes32" }], stateMutability: "view" },
+  { type: "function", name: "VERSION", inputs: [], outputs: [{ name: "", type: "uint256" }], stateMutability: "view" },
   { type: "function", name: "allowance", inputs: [{ name: "owner", type: "address" }, { name: "spender", type: "address" }], outputs: [{ name: "", type: "uint256" }], stateMutability: "view" },
   { type: "function", name: "approve", inputs: [{ name: "spender", type: "address" }, { name: "value", type: "uint256" }], outputs: [{ name: "", type: "bool" }], stateMutability: "nonpayable" },
   { type: "function", name: "balanceOf", inputs: [{ name: "account", type: "address" }], outputs: [{ name: "", type: "uint256" }], stateMutability: "view" },
@@ -231,6 +232,7 @@ export const clusterGovernorAbi = [
 // biome-ignore format: one item a line
 export const clusterParamsAbi = [
   { type: "constructor", inputs: [{ name: "owner", type: "address" }, { name: "initial", type: "tuple[]", components: [{ name: "name", type: "string" }, { name: "its", type: "tuple", components: [{ name: "value", type: "uint64" }, { name: "least", type: "uint64" }, { name: "most", type: "uint64" }] }] }], stateMutability: "nonpayable" },
+  { type: "function", name: "VERSION", inputs: [], outputs: [{ name: "", type: "uint256" }], stateMutability: "view" },
   { type: "function", name: "acceptOwnership", inputs: [], outputs: [], stateMutability: "nonpayable" },
   { type: "function", name: "owner", inputs: [], outputs: [{ name: "", type: "address" }], stateMutability: "view" },
   { type: "function", name: "parameters", inputs: [], outputs: [{ name: "all", type: "tuple[]", components: [{ name: "name", type: "string" }, { name: "its", type: "tuple", components: [{ name: "value", type: "uint64" }, { name: "least", type: "uint64" }, { name: "most", type: "uint64" }] }] }], stateMutability: "view" },

@@ -3,6 +3,7 @@
 // biome-ignore format: one item a line
 export const reputationBookAbi = [
   { type: "constructor", inputs: [{ name: "owner", type: "address" }, { name: "writer_", type: "address" }], stateMutability: "nonpayable" },
+  { type: "function", name: "VERSION", inputs: [], outputs: [{ name: "", type: "uint256" }], stateMutability: "view" },
   { type: "function", name: "acceptOwnership", inputs: [], outputs: [], stateMutability: "nonpayable" },
   { type: "function", name: "incrementJobs", inputs: [{ name: "worker", type: "address" }, { name: "job", type: "bytes32" }, { name: "succeeded", type: "bool" }, { name: "reputation", type: "uint16" }], outputs: [], stateMutability: "nonpayable" },
   { type: "function", name: "isCounted", inputs: [{ name: "worker", type: "address" }, { name: "job", type: "bytes32" }], outputs: [{ name: "", type: "bool" }], stateMutability: "view" },

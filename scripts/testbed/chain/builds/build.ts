@@ -13,12 +13,14 @@ import { type Creation, missingOf } from "../factory.ts";
 import { clusterGovernanceBytecode, clusterTokenBytecode } from "../governance.bytecode.ts";
 import { jobBookBytecode } from "../jobBook.bytecode.ts";
 import { receiptVerifierBytecode } from "../receiptVerifier.ts";
+import { reputationBookBytecode } from "../reputationBook.bytecode.ts";
 import { release as e48c7c7e } from "./e48c7c7e.ts";
 
 type Contract =
   | "receiptVerifier"
   | "jobBook"
   | "deploymentBook"
+  | "reputationBook"
   | "clusterToken"
   | "clusterGovernance";
 
@@ -58,6 +60,7 @@ export const currentBuild: Build = {
     receiptVerifier: receiptVerifierBytecode,
     jobBook: jobBookBytecode,
     deploymentBook: deploymentBookBytecode,
+    reputationBook: reputationBookBytecode,
     clusterToken: clusterTokenBytecode,
     clusterGovernance: clusterGovernanceBytecode,
   },
@@ -106,6 +109,7 @@ function unpack({ bytecode, ...settings }: Kept): Build {
       receiptVerifier: codeOf("receiptVerifier"),
       jobBook: codeOf("jobBook"),
       deploymentBook: codeOf("deploymentBook"),
+      reputationBook: codeOf("reputationBook"),
       clusterToken: codeOf("clusterToken"),
       clusterGovernance: codeOf("clusterGovernance"),
     },
