@@ -6,9 +6,9 @@ import {IAppAuthBasicManagement} from "./interfaces/IAppAuthBasicManagement.sol"
 import {IAppAuthorization} from "./interfaces/IAppAuthorization.sol";
 import {NodeAccess} from "./NodeAccess.sol";
 
-/// @title Which instances dstack's KMS gives the app's keys to
-/// @notice Consulted when an instance boots and when a certificate is signed. Forbidding something
-/// here stops no instance that runs already.
+/// @title Decides which instances get the app's keys from dstack's KMS
+/// @notice The KMS asks when an instance boots, and when it signs a certificate. A change here does
+/// not stop instances that already run.
 abstract contract AppAuthorization is
     NodeAccess,
     IAppAuth,

@@ -9,16 +9,15 @@ import {Signatures} from "./libraries/Signatures.sol";
 import {SlotBitmap} from "./libraries/SlotBitmap.sol";
 import {Roster} from "./Roster.sol";
 
-/// @title What it takes for the members to have said something
+/// @title Checks that a quorum of members signed a message
 abstract contract Certificates is Roster, EIP712 {
     using SlotBitmap for uint256;
 
     bytes32 private constant CHECKPOINT_TYPEHASH =
         keccak256("Checkpoint(bytes32 beginning,uint64 index,bytes32 logRoot,bytes32 stateHash)");
 
-    /// @dev Reverts unless each member in `signers`, and of these at least a quorum, signed.
-    /// A member counts once however often it signs: it is one bit, and its one signature stands
-    /// where the order of slots puts it.
+    /// @dev Reverts unless `signers` is a quorum and each of them signed. No member can count
+    /// twice: it has one bit, and one signature at the position of its slot.
     function _requireCertificate(bytes32 digest, uint256 signers, bytes calldata signatures)
         internal
         view
@@ -45,7 +44,8 @@ abstract contract Certificates is Roster, EIP712 {
         }
     }
 
-    /// @dev Zero, which no seat has, if the signature is malformed or has a high s.
+    /// @dev Returns zero, which is no member's wallet, if the signature is malformed or has a high
+    /// s.
     function _signerOf(bytes32 digest, bytes calldata signature) internal pure returns (address) {
         return Signatures.signerOf(digest, signature, Signatures.ETHEREUM_V);
     }

@@ -6,7 +6,7 @@ import {ICheckpoints} from "./interfaces/ICheckpoints.sol";
 import {IMandates} from "./interfaces/IMandates.sol";
 import {Anchor, Checkpoint} from "./interfaces/MembershipTypes.sol";
 
-/// @title What the members vouch for
+/// @title Anchors checkpoints, and revokes members that sign conflicting ones
 abstract contract Checkpoints is Certificates, ICheckpoints {
     Anchor internal _anchor;
 
@@ -32,8 +32,8 @@ abstract contract Checkpoints is Certificates, ICheckpoints {
         Checkpoint calldata b,
         bytes calldata signatureB
     ) external {
-        // The state hash alone does not convict: a newer version of an application may encode the
-        // same state differently.
+        // Different state hashes alone prove nothing: a newer version of an application may encode
+        // the same state differently.
         require(
             a.beginning == b.beginning && a.index == b.index && a.logRoot != b.logRoot,
             NotEquivocation()
@@ -60,14 +60,14 @@ abstract contract Checkpoints is Certificates, ICheckpoints {
         uint256 signerBitmap,
         bytes calldata signatures
     ) public view {
-        // Before mandate 1 a quorum of those registered so far is a quorum of nothing.
+        // There is no roster before mandate 1, and so no quorum.
         require(_cluster.mandate != 0, IMandates.NotStarted());
         _requireNewest(checkpoint.beginning);
         _requireCertificate(_checkpointDigest(checkpoint), signerBitmap, signatures);
     }
 
-    /// @dev Nearly always the newest beginning itself. A log that began with an earlier one has both in
-    /// its name, so that no signature under a log that was made up for its members is worth anything here.
+    /// @dev Accepts the newest beginning, or its hash together with an earlier one for a log that
+    /// began there. So a signature under a log that a host made up is not valid here.
     function _requireNewest(bytes32 beginning) private view {
         uint256 i = _beginnings.length - 1;
         bytes32 newest = _beginnings[i];

@@ -5,15 +5,15 @@ import {Ownable} from "@openzeppelin/contracts/access/Ownable.sol";
 import {Ownable2Step} from "@openzeppelin/contracts/access/Ownable2Step.sol";
 import {IClusterParams, NamedParameter, Parameter} from "./interfaces/IClusterParams.sol";
 
-/// @title Numbers that a cluster follows, by the word of a DAO
-/// @notice Which there are, and between what they stay, is settled when the contract is created.
+/// @title Numeric settings of a cluster, which a DAO can change
+/// @notice Their names and bounds are fixed when the contract is created.
 ///
-/// SAFETY ASSUMES that no value within its bounds harms the cluster, whatever the others are: bounds are all
-/// that protects it from its owner.
+/// SAFETY ASSUMES that no combination of values within the bounds harms the cluster. Only the
+/// bounds protect it from this contract's owner.
 ///
-/// LIVENESS ASSUMES nothing: a cluster that cannot read the chain goes on with what it knows.
+/// LIVENESS ASSUMES nothing: a cluster that cannot read the chain keeps its last values.
 ///
-/// WHO MAY: the owner set; anyone read.
+/// WHO MAY: the owner may set values. Anyone may read them.
 contract ClusterParams is Ownable2Step, IClusterParams {
     /// @notice Version 1 of this contract has no such function.
     uint256 public constant VERSION = 2;

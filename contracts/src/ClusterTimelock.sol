@@ -4,14 +4,16 @@ pragma solidity 0.8.37;
 import {TimelockController} from "@openzeppelin/contracts/governance/TimelockController.sol";
 import {Math} from "@openzeppelin/contracts/utils/math/Math.sol";
 
-/// @title Does what votes decided, after a delay
-/// @notice OpenZeppelin's timelock, except that no slip can make its delay longer than a proposal lives.
+/// @title Executes passed proposals after a delay
+/// @notice OpenZeppelin's timelock with a maximum delay, so that a mistaken value cannot make every
+/// proposal expire before it is ready.
 ///
-/// WHO MAY: the governor schedule, cancel and execute. Once it is created, nobody administers it but itself.
+/// WHO MAY: the governor may schedule, cancel and execute. After its creation the timelock is its
+/// own only administrator.
 contract ClusterTimelock is TimelockController {
     /// @notice Version 1 of this contract has no such function.
     uint256 public constant VERSION = 2;
-    /// @notice `updateDelay` takes more, and this long is waited all the same.
+    /// @notice Maximum delay. `updateDelay` accepts a longer one, but this one then applies.
     uint256 public constant DELAY_MAX = 3 days;
 
     constructor(uint256 delay, address admin)

@@ -9,13 +9,13 @@ import {ERC6372Utils} from "@openzeppelin/contracts/utils/ERC6372Utils.sol";
 import {Nonces} from "@openzeppelin/contracts/utils/Nonces.sol";
 import {Time} from "@openzeppelin/contracts/utils/types/Time.sol";
 
-/// @title What is staked to vote
-/// @notice All of it exists from the start: nobody can make more, and what is slashed is burnt.
+/// @title The token that is staked to vote
+/// @notice The whole supply is minted at creation. Slashed tokens are burnt.
 ///
 /// SAFETY ASSUMES nothing. LIVENESS ASSUMES nothing.
 ///
-/// WHO MAY: holders send, burn, and allow others to. `ClusterGovernor` counts no votes of the token's own, but
-/// those of `ClusterStaking`; of the token it takes how much there was.
+/// WHO MAY: holders may transfer, burn and approve. `ClusterGovernor` takes only the total supply
+/// from this contract, and the votes from `ClusterStaking`.
 contract ClusterToken is ERC20Burnable, ERC20Permit, ERC20Votes {
     /// @notice Version 1 of this contract has no such function.
     uint256 public constant VERSION = 2;
@@ -27,7 +27,7 @@ contract ClusterToken is ERC20Burnable, ERC20Permit, ERC20Votes {
         _mint(holder, supply);
     }
 
-    /// @notice In seconds: chains disagree on how long a block takes, and on which one it is.
+    /// @notice Counts seconds, because block times and block numbers differ between chains.
     function clock() public view override returns (uint48) {
         return Time.timestamp();
     }

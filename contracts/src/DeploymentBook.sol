@@ -5,19 +5,19 @@ import {Ownable} from "@openzeppelin/contracts/access/Ownable.sol";
 import {Ownable2Step} from "@openzeppelin/contracts/access/Ownable2Step.sol";
 import {Deployment, IDeploymentBook} from "./interfaces/IDeploymentBook.sol";
 
-/// @title What a cluster is to run, by the word of a DAO
-/// @notice It decides nothing and holds no money: the cluster follows its events.
+/// @title The containers that a DAO wants a cluster to run
+/// @notice The cluster follows its events. The contract holds no money.
 ///
-/// SAFETY ASSUMES that the owner is whoever may say what runs, such as a timelock or a multisig. The cluster
-/// runs what it names, on machines and with secrets of the members.
+/// SAFETY ASSUMES that the owner, such as a timelock or a multisig, is trusted to choose what runs.
+/// Its images run on the members' machines, with secrets from the members.
 ///
-/// LIVENESS ASSUMES nothing: what is said before the cluster follows this contract is done once it does.
+/// LIVENESS ASSUMES nothing: a cluster that follows this contract late catches up on earlier calls.
 ///
-/// WHO MAY: the owner deploy, scale and remove; anyone read.
+/// WHO MAY: the owner may deploy, scale and remove. Anyone may read.
 contract DeploymentBook is Ownable2Step, IDeploymentBook {
     /// @notice Version 1 of this contract has no such function.
     uint256 public constant VERSION = 2;
-    /// @notice Members keep it, as they do the image's name.
+    /// @notice Spec and image name are limited because members store them.
     uint256 public constant SPEC_BYTES_MAX = 4096;
     uint256 public constant IMAGE_BYTES_MAX = 512;
     uint256 private constant NAME_BYTES_MAX = 40;

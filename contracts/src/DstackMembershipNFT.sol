@@ -14,29 +14,28 @@ import {RosterState} from "./RosterState.sol";
 import {Mandates} from "./Mandates.sol";
 
 /// @title The membership of one cluster
-/// @notice The only authority on who is a member and who leads which mandate; and the contract that
-/// dstack's KMS asks before it releases the app's keys. It is not upgradeable: a member must be
-/// able to trust what it joined.
+/// @notice The only authority on who is a member and who leads each mandate. dstack's KMS also asks
+/// it before it releases the app's keys. It is not upgradeable, so that its rules cannot change
+/// after a member has joined.
 ///
-/// SAFETY ASSUMES nothing of this contract beyond its beginnings, the rosters of the genesis and of
-/// each cold start: what is committed is for the members to say.
+/// SAFETY ASSUMES only that this contract records the beginnings correctly: the rosters of the
+/// genesis and of each cold start. The members decide what is committed.
 ///
 /// LIVENESS ASSUMES that a quorum of members is unrevoked and can have its transactions included.
 ///
-/// WHO MAY: a token's holder decides which wallet registers with it. A node registers, moves and
-/// leaves by itself. A quorum of members ends a mandate, and sends a member away. The leader hands
-/// over, admits, removes who is to go, and starts anew after a full outage. The owner mints, keeps
-/// the allow-lists and revokes: it can stop members and keep out new ones, and no call of its own
-/// names a leader, adds a member or changes a roster.
+/// WHO MAY: a token's holder decides which wallet registers with it. A node registers, changes its
+/// endpoints and leaves by itself. A quorum of members can end a mandate, or mark a member for
+/// removal. The leader hands over, admits, removes marked members, and makes a cold start after a
+/// full outage. The owner mints, keeps the allow-lists and revokes. So it can stop members and keep
+/// out new ones, but has no call that names a leader, adds a member or changes a roster.
 ///
-/// WHAT THE OWNER CAN DO ALL THE SAME: it says which code gets the app's keys. A node's wallet is
-/// made from these and from a secret on the node's disk, so code that the owner allowed can act as
-/// every member whose disk it can read; and it joins as any other node does. Until mandate 1 begins the
-/// owner also names the KMS root that vouches for members: it can make up a genesis without a single
-/// enclave.
+/// THE OWNER IS STILL TRUSTED: it decides which code gets the app's keys. A node's wallet is
+/// derived from these keys and a secret on its disk. So allowed code can act as any member whose
+/// disk it can read, and can join as a new node. Until mandate 1 begins, the owner also names the
+/// KMS root that vouches for members, so it could make up a genesis without any enclave.
 contract DstackMembershipNFT is AppAuthorization, Mandates {
-    /// @notice What nodes and commands ask for first, as contracts of another version may need others.
-    /// It is also the version of the domain under which members sign.
+    /// @notice Nodes and commands read this first, to know which functions and formats apply. It is
+    /// also the version of the EIP-712 domain in which members sign.
     uint256 public constant VERSION = 2;
 
     constructor(Configuration memory configuration)

@@ -7,7 +7,7 @@ import {IMandates} from "./interfaces/IMandates.sol";
 import {MandateReason} from "./interfaces/MembershipTypes.sol";
 import {SlotBitmap} from "./libraries/SlotBitmap.sol";
 
-/// @title Who leads, and how members change
+/// @title Changes of leader and of members
 abstract contract Mandates is Checkpoints, IMandates {
     using SlotBitmap for uint256;
 
@@ -38,7 +38,9 @@ abstract contract Mandates is Checkpoints, IMandates {
         _voters[mandate_] = voters;
         emit NoConfidenceCast(mandate_, slot, successor);
 
-        // A member that voted and was revoked since no longer counts.
+        // A member that voted and was revoked since no longer counts. The last vote names the
+        // successor, because votes that had to agree might never end a mandate. Unlike signatures,
+        // a vote names no leader's wallet: its member can withdraw it after a reorganisation.
         if ((voters & ~_revokedSlots).count() >= quorum()) {
             _startMandate(successor, MandateReason.NoConfidence);
         }
@@ -66,7 +68,7 @@ abstract contract Mandates is Checkpoints, IMandates {
     /// @inheritdoc IMandates
     function handOver(uint64 mandate_, uint8 successor) external {
         _requireMandate(mandate_);
-        // A revoked leader may do this one thing: it costs it the power it has left.
+        // Even a revoked leader may hand over, because that only ends its power.
         _requireLeader();
         _requireSuccessor(successor);
 
@@ -131,6 +133,7 @@ abstract contract Mandates is Checkpoints, IMandates {
         require(bootKeys.length == memberCount, WrongBootKeyCount(bootKeys.length, memberCount));
         _requireBeginning(former);
 
+        // The count only catches mistakes: a leader could repeat a key, or make some up.
         uint256 named = _replaceBootKeys(bootKeys);
         require(named >= quorum(), BootKeysBelowQuorum(named, quorum()));
         require(_seats[leader].bootKey != 0, LeaderBootKeyMissing(leader));
@@ -146,7 +149,7 @@ abstract contract Mandates is Checkpoints, IMandates {
         return _voters[mandate_];
     }
 
-    /// @dev At most 256 rounds.
+    /// @dev The loop runs at most 256 times.
     function _replaceBootKeys(bytes32[] calldata bootKeys) private returns (uint256 named) {
         uint256 slots = _activeSlots;
         for (uint256 i = 0; i < bootKeys.length; ++i) {
@@ -166,7 +169,7 @@ abstract contract Mandates is Checkpoints, IMandates {
         _requireCertificate(_hashTypedDataV4(structHash), signerBitmap, signatures);
     }
 
-    /// @dev From the newest one back: it is nearly always the newest.
+    /// @dev Searches from the newest beginning, which nearly always matches.
     function _requireBeginning(bytes32 beginning) private view {
         if (beginning == 0 && _anchor.index == 0) return;
         for (uint256 i = _beginnings.length; i != 0; --i) {
@@ -175,8 +178,7 @@ abstract contract Mandates is Checkpoints, IMandates {
         revert UnknownBeginning(beginning);
     }
 
-    /// @dev Mandate 0 is refused even when named: nobody leads, and a quorum of those registered so
-    /// far is a quorum of nothing.
+    /// @dev Mandate 0 is always refused: it has no leader and no roster.
     function _requireMandate(uint64 mandate_) private view {
         uint64 current = _cluster.mandate;
         require(current != 0, NotStarted());

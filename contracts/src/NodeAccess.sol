@@ -6,23 +6,24 @@ import {ERC721} from "@openzeppelin/contracts/token/ERC721/ERC721.sol";
 import {INodeAccess} from "./interfaces/INodeAccess.sol";
 
 /// @title Tokens that admit nodes
-/// @notice A token changes hands only while no node is registered with it: a membership must not.
+/// @notice A token cannot be transferred while a node is registered with it, so a membership never
+/// changes hands.
 abstract contract NodeAccess is ERC721, Ownable2Step, INodeAccess {
-    /// @dev What the contract knows of a token. `seat` is the slot of its node plus 1; 0: none.
+    /// @dev `seat` is the slot of the token's node plus 1, or 0 if no node is registered with it.
     struct Token {
         address nodeWallet;
         uint16 seat;
         bool revoked;
     }
 
-    /// @dev What it knows of a wallet; one slot. `tokenId` is the token it is, or was last,
-    /// registered with: it is revoked if that one is.
+    /// @dev One storage slot. `tokenId` is the token of the wallet's current or last registration.
+    /// The wallet counts as revoked if that token is.
     struct Wallet {
         uint64 tokenId;
         uint16 seat;
     }
 
-    /// @dev The same of an instance; one slot.
+    /// @dev Like `Wallet`, for an instance.
     struct Instance {
         uint64 tokenId;
         uint16 seat;
@@ -77,7 +78,7 @@ abstract contract NodeAccess is ERC721, Ownable2Step, INodeAccess {
         return _lastTokenId;
     }
 
-    /// @notice Always empty: what there is to know of a token is here, not at a URL.
+    /// @notice Always empty: tokens have no metadata elsewhere.
     function tokenURI(uint256 tokenId) public view override returns (string memory) {
         _requireOwned(tokenId);
         return "";

@@ -6,12 +6,12 @@ import {Anchor, Checkpoint} from "./interfaces/MembershipTypes.sol";
 import {MerkleLog} from "./libraries/MerkleLog.sol";
 import {Held, StateLeaf, StatePath, StateTree} from "./libraries/StateTree.sol";
 
-/// @title What is in a cluster's log, and what its keys held
-/// @notice For contracts that act on what a cluster did. It holds nothing: anyone may deploy one for
-/// any membership contract, whose word on anchors and certificates it takes.
-/// @dev Whoever calls chooses the certificate, and may choose an old one: of a key it says what it held at
-/// `path.revision`. Whoever acts on that must refuse revisions older than the last one it acted on, or
-/// ask about the latest anchor.
+/// @title Verifies proofs about a cluster's log and keys
+/// @notice For contracts that act on what a cluster did. It has no state, and trusts the membership
+/// contract for anchors and certificates. Anyone may deploy one for any cluster.
+/// @dev The caller chooses the certificate, and may choose an old one. A proof shows only what a
+/// key held at `path.revision`. So refuse revisions older than the last one that you acted on, or
+/// use the latest anchor.
 contract ReceiptVerifier {
     /// @notice Version 1 of this contract has no such function.
     uint256 public constant VERSION = 2;
@@ -40,8 +40,8 @@ contract ReceiptVerifier {
 
     /// @notice Whether a log entry is under a checkpoint that a quorum of the present roster signed
     /// since the last cold start.
-    /// @dev Reverts with the membership contract's reason when the certificate is not valid; returns
-    /// false when the path does not lead from the entry to the root.
+    /// @dev Reverts with the membership contract's reason when the certificate is not valid;
+    /// returns false when the path does not lead from the entry to the root.
     function verifyReceipt(
         uint64 index,
         bytes32 prevHash,
@@ -65,8 +65,8 @@ contract ReceiptVerifier {
         return StateTree.holds(MEMBERSHIP.latestAnchor().stateHash, key, held, path);
     }
 
-    /// @notice Whether a key held this value in the state under a checkpoint that a quorum of the present
-    /// roster signed since the last cold start.
+    /// @notice Whether a key held this value in the state under a checkpoint that a quorum of the
+    /// present roster signed since the last cold start.
     /// @dev Reverts with the membership contract's reason when the certificate is not valid.
     function verifyValue(
         bytes calldata key,
@@ -81,7 +81,8 @@ contract ReceiptVerifier {
     }
 
     /// @notice Whether a key held nothing in the state under the latest anchor.
-    /// @param neighbour the key that stands alone where this one would; zeros: none does
+    /// @param neighbour the only leaf in the subtree where this key would be; zeros if that subtree
+    /// is empty
     function verifyAbsence(
         bytes calldata key,
         StateLeaf calldata neighbour,
@@ -90,8 +91,8 @@ contract ReceiptVerifier {
         return StateTree.lacks(MEMBERSHIP.latestAnchor().stateHash, key, neighbour, path);
     }
 
-    /// @notice Whether a key held nothing in the state under a checkpoint that a quorum of the present
-    /// roster signed since the last cold start.
+    /// @notice Whether a key held nothing in the state under a checkpoint that a quorum of the
+    /// present roster signed since the last cold start.
     /// @dev Reverts with the membership contract's reason when the certificate is not valid.
     function verifyAbsence(
         bytes calldata key,

@@ -6,7 +6,7 @@ import {IRegistrationPolicy} from "./interfaces/IRegistrationPolicy.sol";
 import {Endpoints} from "./libraries/Endpoints.sol";
 import {RosterState} from "./RosterState.sol";
 
-/// @title What a registration must prove and what its endpoint looks like
+/// @title The KMS root and app id that registrations must prove, and the format of endpoints
 abstract contract RegistrationPolicy is RosterState, IRegistrationPolicy {
     /// @inheritdoc IRegistrationPolicy
     address public kmsRoot;
@@ -55,8 +55,8 @@ abstract contract RegistrationPolicy is RosterState, IRegistrationPolicy {
         emit AppIdSet(newAppId);
     }
 
-    /// @dev Members accept nobody whose keys are of another root or app than the contract names: a
-    /// change would cast out all of them.
+    /// @dev Members accept only keys of the root and app that the contract names. So a later change
+    /// would exclude all of them.
     function _requireNotStarted() private view {
         require(_cluster.mandate == 0, AlreadyStarted());
     }

@@ -5,11 +5,11 @@ import {Ownable} from "@openzeppelin/contracts/access/Ownable.sol";
 import {Ownable2Step} from "@openzeppelin/contracts/access/Ownable2Step.sol";
 import {IReputationBook, Reputation} from "./interfaces/IReputationBook.sol";
 
-/// @title The cluster's word on workers, mirrored to a chain that it is not on
+/// @title A copy of workers' reputations, for contracts on another chain
 ///
 /// SAFETY ASSUMES that the writer is the cluster's service: nothing here checks a proof.
 ///
-/// WHO MAY: the writer count jobs, the owner name another writer.
+/// WHO MAY: the writer may count jobs. The owner may name another writer.
 contract ReputationBook is Ownable2Step, IReputationBook {
     /// @notice Version 1 of this contract has no such function.
     uint256 public constant VERSION = 2;

@@ -7,7 +7,7 @@ import {KmsSignatureChain} from "./libraries/KmsSignatureChain.sol";
 import {SlotBitmap} from "./libraries/SlotBitmap.sol";
 import {RegistrationPolicy} from "./RegistrationPolicy.sol";
 
-/// @title Who is a member
+/// @title Registration, departure and revocation of nodes
 /// @notice Before mandate 1 every registered node is an active member; later ones wait as pending.
 /// The set of active members never changes within a mandate.
 abstract contract Roster is RegistrationPolicy {
@@ -89,7 +89,7 @@ abstract contract Roster is RegistrationPolicy {
         _revoke(tokenId);
     }
 
-    /// @dev Frees the slot and everything that was bound to it; what was revoked stays so.
+    /// @dev Frees the slot and its token, wallet and instance. Revocations stay.
     function _freeSeat(uint8 slot) internal returns (uint256 tokenId) {
         Seat storage seat = _seats[slot];
         tokenId = seat.tokenId;
@@ -126,7 +126,7 @@ abstract contract Roster is RegistrationPolicy {
         emit NodeDeparting(_cluster.mandate, slot, seat.tokenId);
     }
 
-    /// @dev For a node that no mandate counts: a pending one, or any before mandate 1.
+    /// @dev Removes a node that is in no roster: a pending one, or any node before mandate 1.
     function _drop(uint8 slot) internal {
         if (_cluster.mandate == 0) {
             _activeSlots = _activeSlots.excluding(slot);
@@ -140,7 +140,7 @@ abstract contract Roster is RegistrationPolicy {
     function _takeSeat(uint256 tokenId, NodeRecord calldata record) private returns (uint8 slot) {
         uint256 taken = _activeSlots | _pendingSlots;
         require(taken != type(uint256).max, NoFreeSlot());
-        // Onwards from the last one given, so that a slot that was freed stays unused for long.
+        // Search from the last slot given, so that a slot in a log does not soon mean another node.
         slot = taken.firstFree(_cluster.nextSlot);
         // Unchecked: after slot 255 comes slot 0.
         unchecked {
@@ -149,7 +149,7 @@ abstract contract Roster is RegistrationPolicy {
 
         Seat storage taken_ = _seats[slot];
         taken_.wallet = msg.sender;
-        // Casts of token ids hold: they are counted in a uint64.
+        // Casts of token ids are safe: ids are counted in a uint64.
         taken_.tokenId = uint64(tokenId);
         taken_.bootKey = record.bootKey;
         taken_.quoteHash = record.quoteHash;

@@ -13,11 +13,12 @@ import {
 import {SlotBitmap} from "./libraries/SlotBitmap.sol";
 import {NodeAccess} from "./NodeAccess.sol";
 
-/// @title The roster as it is kept and shown
+/// @title The roster's storage and views
 abstract contract RosterState is NodeAccess, IRoster {
     using SlotBitmap for uint256;
 
-    /// @dev One slot: 8 + 8 + 2 + 2 + 2 + 1 + 1 bytes. Counts go to 256: too much for a byte.
+    /// @dev One storage slot: 8 + 8 + 2 + 2 + 2 + 1 + 1 bytes. Counts reach 256, so they need two
+    /// bytes.
     struct Cluster {
         uint64 mandate;
         uint64 coldMandate;
@@ -43,10 +44,10 @@ abstract contract RosterState is NodeAccess, IRoster {
     uint256 internal constant SLOT_COUNT = 256;
 
     Cluster internal _cluster;
-    /// @dev Disjoint; a slot in neither is free.
+    /// @dev These two sets are disjoint. A slot in neither is free.
     uint256 internal _activeSlots;
     uint256 internal _pendingSlots;
-    /// @dev Part of the active ones.
+    /// @dev A subset of the active slots.
     uint256 internal _revokedSlots;
     mapping(uint8 slot => Seat) internal _seats;
     /// @dev Grows by one with the genesis and with each cold start.
@@ -112,9 +113,9 @@ abstract contract RosterState is NodeAccess, IRoster {
         return _cluster.memberCount / 2 + 1;
     }
 
-    /// @dev The only way in which a mandate begins.
+    /// @dev Every mandate starts here.
     function _startMandate(uint8 leader, MandateReason reason) internal returns (uint64 started) {
-        // Unchecked: 2^64 mandates do not come to pass.
+        // Unchecked: there will never be 2^64 mandates.
         unchecked {
             started = _cluster.mandate + 1;
         }
@@ -123,8 +124,8 @@ abstract contract RosterState is NodeAccess, IRoster {
         emit MandateStarted(started, leader, reason);
     }
 
-    /// @dev Keeps what a log may begin with: the present roster, as of this mandate, behind the former
-    /// beginning. The mandate tells apart two cold starts of the same boots.
+    /// @dev Records a beginning: the hash of the former one, the mandate and the roster's boot
+    /// keys. The mandate tells apart two cold starts with the same boots.
     function _begin(bytes32 former, uint64 mandate_) internal {
         uint256 slots = _activeSlots;
         bytes32[] memory bootKeys = new bytes32[](_cluster.memberCount);
@@ -142,12 +143,12 @@ abstract contract RosterState is NodeAccess, IRoster {
         return _slotOf(seat);
     }
 
-    /// @dev Casts hold: a seat is a slot plus 1.
+    /// @dev The cast is safe: a seat is a slot plus 1.
     function _slotOf(uint16 seat) internal pure returns (uint8) {
         return uint8(seat - 1);
     }
 
-    /// @dev Whether a mandate counts the registered node in this slot as a member.
+    /// @dev Whether the node in this slot is an active member of a mandate.
     function _isSeated(uint8 slot) internal view returns (bool) {
         return _cluster.mandate != 0 && _activeSlots.contains(slot);
     }

@@ -3,22 +3,23 @@ pragma solidity 0.8.37;
 
 import {Ownable} from "@openzeppelin/contracts/access/Ownable.sol";
 
-/// @title Which workloads a cluster's store takes for users, and with which roles
-/// @notice One for all clusters of a chain: nothing of it depends on who deploys it, nor when, so nodes know
-/// where it is. A workload proves by a quote which app it is and what it runs.
+/// @title The workloads that may use a cluster's store, and their roles
+/// @notice One contract serves all clusters of a chain. Its address follows from its bytecode
+/// alone, and nodes have it built in. So the bytecode must never change, and the address takes the
+/// place of a `VERSION`. A workload proves by a quote which app it is and what it runs.
 ///
-/// SAFETY ASSUMES that a membership contract tells truly who owns it.
+/// SAFETY ASSUMES that a membership contract reports its owner truthfully.
 ///
-/// WHO MAY: the owner of a membership contract, for its own cluster alone.
+/// WHO MAY: the owner of a membership contract may change the list of that cluster.
 contract Workloads {
     struct Workload {
         address appId;
         bytes32 composeHash;
-        /// @dev Of the cluster's store, which says what it may read and write.
+        /// @dev A role in the cluster's store, which defines what the workload may read and write.
         string role;
     }
 
-    /// @notice Nodes read all of them, time and again.
+    /// @notice Limited because nodes read the whole list at every poll.
     uint256 public constant WORKLOADS_MAX = 64;
 
     mapping(address membership => Workload[] allowed) private _workloads;
@@ -40,12 +41,12 @@ contract Workloads {
         _;
     }
 
-    /// @notice All that are allowed, in no order; one with several roles once for each.
+    /// @notice All allowed workloads, in no order. A workload appears once for each of its roles.
     function workloadsOf(address membership) external view returns (Workload[] memory) {
         return _workloads[membership];
     }
 
-    /// @notice Gives a workload a role, beside those that it has.
+    /// @notice Gives a workload one more role.
     function allow(address membership, address appId, bytes32 composeHash, string calldata role)
         external
         onlyOwnerOf(membership)
@@ -57,14 +58,14 @@ contract Workloads {
         emit WorkloadAllowed(membership, appId, composeHash, role);
     }
 
-    /// @notice Takes all its roles from a workload. Nodes see it with their next look at the chain.
+    /// @notice Takes all roles from a workload. Nodes see that at their next poll.
     function disallow(address membership, address appId, bytes32 composeHash)
         external
         onlyOwnerOf(membership)
     {
         Workload[] storage workloads = _workloads[membership];
         uint256 before = workloads.length;
-        // From the end: what takes an entry's place was looked at.
+        // Go backwards, so that the entry that fills a gap has been checked already.
         for (uint256 i = before; i > 0; --i) {
             Workload storage each = workloads[i - 1];
             if (each.appId != appId || each.composeHash != composeHash) continue;

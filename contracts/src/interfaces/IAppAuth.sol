@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 pragma solidity 0.8.37;
 
-/// @title What dstack's KMS asks before it releases an app's keys
+/// @title The check that dstack's KMS makes before it releases an app's keys
 /// @dev ERC-165 id 0x1e079198. The struct is dstack's, field by field.
 interface IAppAuth {
     struct AppBootInfo {
         address appId;
         bytes32 composeHash;
-        /// The 20-byte instance id; nobody's account.
+        /// The 20-byte instance id, which is not an account.
         address instanceId;
         bytes32 deviceId;
         bytes32 mrAggregated;

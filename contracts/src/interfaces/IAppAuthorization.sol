@@ -1,23 +1,24 @@
 // SPDX-License-Identifier: Apache-2.0
 pragma solidity 0.8.37;
 
-/// @title The rest of what decides which instances get the app's keys
+/// @title Further rules on which instances get the app's keys
 interface IAppAuthorization {
     event AllowAnyDeviceSet(bool allowAnyDevice);
     event RequireTcbUpToDateSet(bool requireTcbUpToDate);
     event OsImageHashAdded(bytes32 osImageHash);
     event OsImageHashRemoved(bytes32 osImageHash);
 
-    /// @notice Allows every machine, listed or not. For the owner.
+    /// @notice Allows every machine, listed or not. Only the owner may call it.
     function setAllowAnyDevice(bool allowed) external;
 
-    /// @notice Requires the platform's TCB status to be `UpToDate`. For the owner.
+    /// @notice Requires the platform's TCB status to be `UpToDate`. Only the owner may call it.
     function setRequireTcbUpToDate(bool required) external;
 
-    /// @notice Allows an OS image. Once one is listed, no other is allowed. For the owner.
+    /// @notice Allows an OS image. Once any is listed, unlisted ones are refused. Only the owner
+    /// may call it.
     function addOsImageHash(bytes32 osImageHash) external;
 
-    /// @notice Takes an OS image off the list. For the owner.
+    /// @notice Takes an OS image off the list. Only the owner may call it.
     function removeOsImageHash(bytes32 osImageHash) external;
 
     function allowedComposeHashes(bytes32 composeHash) external view returns (bool);

@@ -3,7 +3,7 @@ pragma solidity 0.8.37;
 
 import {Anchor, Checkpoint} from "./MembershipTypes.sol";
 
-/// @title What the members vouch for
+/// @title Checkpoints that members sign: anchors, certificates and evidence of equivocation
 interface ICheckpoints {
     /// @notice A quorum of the roster vouched for a checkpoint of the log.
     event Anchored(
@@ -14,23 +14,24 @@ interface ICheckpoints {
         uint64 indexed mandate, uint8 indexed slot, bytes32 beginning, uint64 index, address wallet
     );
 
-    /// @notice The checkpoint is not from the time since the genesis or the last cold start.
+    /// @notice The checkpoint does not name the newest beginning.
     error StaleBeginning(bytes32 beginning, bytes32 newestBeginning);
-    /// @notice Anchors grow.
+    /// @notice An anchor needs a higher index than the last one.
     error AnchorNotNewer(uint64 index, uint64 anchoredIndex);
-    /// @notice Fewer members signed than a majority of the roster has.
+    /// @notice Fewer members than a quorum signed.
     error QuorumNotReached(uint256 signers, uint256 quorum);
     /// @notice Each signature has 65 bytes, and there is one for each signer.
     error WrongSignaturesLength(uint256 length, uint256 expected);
-    /// @notice The signature that stands for this member is not its own over this message.
+    /// @notice The signature at this member's position is not by that member, or not over this
+    /// message.
     error InvalidSignature(uint8 slot);
     /// @notice Evidence is two checkpoints of one beginning and index with different roots.
     error NotEquivocation();
-    /// @notice The two checkpoints were not signed by one and the same key.
+    /// @notice The two checkpoints were signed by different keys.
     error SignersDiffer(address signerA, address signerB);
 
-    /// @notice Keeps a checkpoint that a quorum signed (EIP-712 `Checkpoint`), if it is newer than
-    /// the one kept. Anyone may bring it.
+    /// @notice Stores a checkpoint that a quorum signed (EIP-712 `Checkpoint`), if it is newer than
+    /// the stored one. Anyone may submit it.
     /// @param signerBitmap bit i is set if the member in slot i signed
     /// @param signatures 65 bytes (r, s, v with v 27 or 28) for each signer, ascending by slot
     function anchor(
@@ -49,8 +50,8 @@ interface ICheckpoints {
         bytes calldata signatureB
     ) external;
 
-    /// @notice Returns if a quorum of the present roster signed the checkpoint, and signed it since
-    /// the last cold start; reverts with the reason if not.
+    /// @notice Reverts unless a quorum of the present roster has signed the checkpoint since the
+    /// last cold start.
     function requireCertified(
         Checkpoint calldata checkpoint,
         uint256 signerBitmap,

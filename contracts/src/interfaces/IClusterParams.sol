@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 pragma solidity 0.8.37;
 
-/// @notice A whole number that a cluster follows, and between what it stays. One slot.
+/// @notice An integer setting and its bounds. It fits into one storage slot.
 struct Parameter {
     uint64 value;
     uint64 least;
@@ -13,25 +13,25 @@ struct NamedParameter {
     Parameter its;
 }
 
-/// @title Numbers that a cluster follows, by the word of the contract's owner
+/// @title Numeric settings of a cluster, which the contract's owner can change
 interface IClusterParams {
-    /// @notice From this version on the parameter has this value. Versions have no gaps.
+    /// @notice The parameter has this value from this version on. Versions have no gaps.
     event ParameterSet(uint64 indexed version, string name, uint64 value);
 
-    /// @notice The contract was created without it.
+    /// @notice The contract has no parameter with this name.
     error UnknownParameter(string name);
-    /// @notice There are two of this name, or no value but zero would do.
+    /// @notice The name is given twice, or its upper bound is zero.
     error WrongParameter(string name);
     error OutOfBounds(string name, uint64 value, uint64 least, uint64 most);
 
-    /// @notice For the owner.
+    /// @notice Sets a parameter. Only the owner may call it.
     function set(string calldata name, uint64 value) external;
 
-    /// @notice How many times a parameter was set, those of the beginning included.
+    /// @notice How often parameters were set, including their initial values.
     function version() external view returns (uint64);
 
     function valueOf(string calldata name) external view returns (uint64);
 
-    /// @notice All there are, always in the same order.
+    /// @notice All parameters, always in the same order.
     function parameters() external view returns (NamedParameter[] memory);
 }

@@ -1,68 +1,70 @@
 // SPDX-License-Identifier: Apache-2.0
 pragma solidity 0.8.37;
 
-/// @notice What an account has in the contract, in the token's smallest unit.
+/// @notice An account's tokens in the contract, in the token's smallest unit.
 struct Stake {
-    /// Votes and earns.
+    /// These tokens vote and earn rewards.
     uint256 staked;
-    /// On its way out: it does neither, and can still be slashed.
+    /// Unstaked tokens. They neither vote nor earn, and can still be slashed.
     uint256 cooling;
-    /// From then on, in seconds since the Unix epoch, what is cooling can be withdrawn.
+    /// When the cooling tokens can be withdrawn, in seconds since the Unix epoch.
     uint256 readyAt;
 }
 
-/// @title Stakes, by which the cluster's token votes
+/// @title Staking of the cluster's voting token
 interface IClusterStaking {
     event Staked(address indexed account, uint256 amount);
     event Unstaked(address indexed account, uint256 amount, uint256 readyAt);
     event Withdrawn(address indexed account, uint256 amount);
-    /// @notice So much was burnt of what was staked, and of what was cooling.
+    /// @notice These amounts of staked and of cooling tokens were burnt.
     event Slashed(address indexed account, uint256 staked, uint256 cooling);
-    /// @notice Coins came in, for all who stake in the time to come.
+    /// @notice Coins were paid in. Stakes share them over the next 14 days.
     event RewardsPaidIn(address indexed from, uint256 amount);
-    /// @notice From now on coins are shared like this. It comes before each change of what is staked, and of what is
-    /// shared. Parts are 10^-36 wei.
+    /// @notice The new rate at which rewards are shared. It is emitted before each change of the
+    /// total stake or of the rewards. A part is 10^-36 wei.
     /// @param earnedPerUnit parts that each staked unit has earned since the last such event
     /// @param perSecond parts that all stakes share in each second
     /// @param since now, in seconds since the Unix epoch
-    /// @param time for so many seconds. Only those count in which somebody stakes.
+    /// @param time how many seconds the rate applies. Seconds in which nobody stakes do not count
     event SharingChanged(uint256 earnedPerUnit, uint256 perSecond, uint256 since, uint256 time);
     /// @notice Nobody had staked: the coins went to the contract's owner.
     event RewardsPassedOn(address indexed from, address indexed owner, uint256 amount);
     event RewardClaimed(address indexed account, uint256 amount);
 
     error NoAmount();
-    /// @notice So much is not staked.
+    /// @notice The account has staked less than this amount.
     error StakeTooSmall(address account, uint256 amount, uint256 staked);
     error StillCooling(address account, uint256 readyAt);
-    /// @notice Nobody could ever claim them, and there is no owner to have them.
+    /// @notice Nobody stakes and there is no owner, so nobody could claim the coins.
     error NobodyStakes();
     error NothingToClaim(address account);
 
-    /// @notice Stakes what the caller allowed this contract to take. Who never named whom it votes by votes by
-    /// itself.
+    /// @notice Stakes tokens that the caller has approved. A caller without a delegate becomes its
+    /// own.
     function stake(uint256 amount) external;
 
-    /// @notice The same in one transaction, by the caller's EIP-2612 signature that this contract may take the tokens.
+    /// @notice Like `stake`, with an EIP-2612 permit instead of an earlier approval.
     function stakeWithPermit(uint256 amount, uint256 deadline, uint8 v, bytes32 r, bytes32 s)
         external;
 
-    /// @notice Ends votes and rewards of an amount at once; it can be withdrawn after the cool-down. What has cooled
-    /// down by now is paid out first. What has not waits with it anew.
+    /// @notice Ends the votes and rewards of an amount at once. It can be withdrawn after the
+    /// cool-down. Tokens that have cooled down are paid out first. The cool-down starts again for
+    /// the others.
     function unstake(uint256 amount) external;
 
-    /// @notice Gives the caller all that has cooled down.
+    /// @notice Pays out the caller's tokens that have cooled down.
     function withdraw() external;
 
-    /// @notice Burns what an account has staked, then what is cooling. For the owner.
-    /// @param amount more than there is takes all, so that nobody escapes by taking out a little
+    /// @notice Burns an account's staked tokens, then its cooling ones. Only the owner may call it.
+    /// @param amount may exceed what the account has, so that it cannot escape by withdrawing a
+    /// little
     function slash(address account, uint256 amount) external;
 
-    /// @notice Shares coins among all stakes, over 14 days, as the stakes are then. To send them does the same. While
-    /// nobody stakes, the owner gets them.
+    /// @notice Shares coins among the stakes of the next 14 days. A plain transfer does the same.
+    /// While nobody stakes, the owner gets the coins.
     function payIn() external payable;
 
-    /// @notice Pays an account all that it earned: to that account alone, whoever asks for it.
+    /// @notice Pays an account its rewards. Anyone may call it.
     function claim(address account) external;
 
     function stakeOf(address account) external view returns (Stake memory);

@@ -11,7 +11,7 @@ import {IRegistrationPolicy} from "./IRegistrationPolicy.sol";
 import {IRoster} from "./IRoster.sol";
 import {IMandates} from "./IMandates.sol";
 
-/// @title All that can be asked of the membership contract, but for its ownership (Ownable2Step)
+/// @title The whole membership contract, except for its ownership (Ownable2Step)
 interface IDstackMembershipNFT is
     IERC721,
     INodeAccess,
@@ -23,7 +23,7 @@ interface IDstackMembershipNFT is
     IAppAuthBasicManagement,
     IAppAuthorization
 {
-    /// @notice What this contract understands: nodes and commands ask first. Members sign under it, as the
-    /// version of the EIP-712 domain. Contracts of version 1 do not have this function.
+    /// @notice The contract's version, which nodes and commands read first. It is also the version
+    /// of the EIP-712 domain. Contracts of version 1 do not have this function.
     function VERSION() external view returns (uint256);
 }

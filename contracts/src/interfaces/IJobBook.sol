@@ -4,42 +4,42 @@ pragma solidity 0.8.37;
 import {Held, StatePath} from "../libraries/StateTree.sol";
 import {Checkpoint} from "./MembershipTypes.sol";
 
-/// @notice What a creator asks for, and pays.
+/// @notice A job's terms and reward.
 struct JobSpec {
     /// ERC-20; zero: the chain's own coin.
     address token;
     /// In the token's smallest unit.
     uint256 reward;
-    /// Until when the work is to be submitted, in seconds since the Unix epoch.
+    /// When the result is due, in seconds since the Unix epoch.
     uint64 deadline;
-    /// How long the creator may then take to look at it.
+    /// How long the creator may then review it.
     uint32 reviewSeconds;
-    /// Of the worker, 0 to 1000, by the cluster's own books.
+    /// The reputation that a worker needs in the cluster, 0 to 1000.
     uint16 minReputation;
     /// The one worker that may be paid; zero: any.
     address provider;
-    /// Of the job's description, which the cluster has.
+    /// Hash of the job's description, which the cluster stores.
     bytes32 descriptionHash;
-    /// Of its input, at most 256 bytes.
+    /// CID of the job's input, at most 256 bytes.
     string inputCid;
 }
 
-/// @notice What a worker's machine has for jobs.
+/// @notice The resources that a worker offers.
 struct Capabilities {
     /// Cores.
     uint32 cpu;
     uint32 memoryMb;
-    /// Empty: it has none.
+    /// Empty: no GPU.
     string gpuModel;
     uint32 vramMb;
     bool docker;
     bool wasm;
 }
 
-/// @notice What the contract keeps of a job.
+/// @notice A job as the contract stores it.
 struct Job {
     address creator;
-    /// From the next second on anyone may have the creator refunded.
+    /// After this time anyone may have the creator refunded.
     uint64 expiresAt;
     /// The share of the escrow that the worker does not get, in hundredths of a percent.
     uint16 feeBasisPoints;
@@ -47,94 +47,100 @@ struct Job {
     address token;
     /// Zero once it was paid or refunded.
     uint256 escrow;
-    /// What was funded: `keccak256(abi.encode(creator, spec))`, with the reward that a worker would get.
+    /// Identifies the funding: `keccak256(abi.encode(creator, spec))`, with the reward that a
+    /// worker would get.
     bytes32 funding;
 }
 
-/// @title Rewards for jobs, kept until a cluster has decided
+/// @title Escrow for job rewards, until a cluster decides who gets them
 interface IJobBook {
-    /// @notice A reward was deposited; `spec.reward` is what a worker gets of it: what really arrived, less the fee.
-    /// `funding` as the contract keeps it.
+    /// @notice A reward was deposited. `spec.reward` is the amount that arrived, less the fee.
+    /// `funding` is the same as in `Job`.
     event JobCreated(uint256 indexed id, address indexed creator, bytes32 funding, JobSpec spec);
-    /// @notice The creator wants the job no longer: the cluster decides.
+    /// @notice The creator asks to cancel the job. The cluster decides.
     event JobCancellationRequested(uint256 indexed id);
-    /// @notice The worker has earned the reward, or half of it, and the amount is its own. It gets coins at once, with
-    /// `Claimed`, and can claim what it refuses, and tokens.
+    /// @notice The worker has earned this amount: the reward, or half of it. Coins are sent at
+    /// once, with `Claimed`. Tokens and refused coins become a credit.
     event JobPaid(uint256 indexed id, address indexed worker, address token, uint256 amount);
-    /// @notice The fee of a job that was paid is an account's, in the same way.
+    /// @notice A job's fee was paid, in the same way.
     event FeeTaken(uint256 indexed id, address indexed receiver, uint256 amount);
-    /// @notice The reward is the creator's again, in the same way; beside `JobPaid`, half of it.
+    /// @notice The creator was refunded, in the same way. Together with `JobPaid`, it got half.
     event JobRefunded(uint256 indexed id, address indexed creator, address token, uint256 amount);
-    /// @notice An account was paid all that it had a claim to.
+    /// @notice Coins or tokens were sent to an account.
     event Claimed(address indexed token, address indexed account, uint256 amount);
-    /// @notice Jobs that are created from now on pay this share of their rewards, in hundredths of a percent.
+    /// @notice Jobs that are created from now on pay this share of their rewards, in hundredths of
+    /// a percent.
     event FeeSet(uint16 basisPoints, address receiver);
-    /// @notice Later rewards in this token must be at least `rewardMin`. Zero: it is no longer allowed.
+    /// @notice Later rewards in this token must be at least `rewardMin`. Zero: it is no longer
+    /// allowed.
     event TokenAllowed(address indexed token, uint256 rewardMin);
-    /// @notice A worker offers its machine, or says anew what it has.
+    /// @notice A worker registered, or updated its capabilities.
     event WorkerRegistered(address indexed worker, Capabilities capabilities, string contact);
 
     /// @notice The deadline is not in the future.
     error DeadlinePassed(uint64 deadline, uint256 blockTimestamp);
-    /// @notice Deadline and review end later than any job may.
+    /// @notice Deadline and review end more than a year from now.
     error EndsTooLate(uint256 end, uint256 latest);
-    /// @notice The CID of the input is longer than any is.
+    /// @notice The input's CID is too long.
     error InputCidTooLong(uint256 length, uint256 most);
-    /// @notice Coins sent with the call are the reward where it is in coins, and none are where not.
+    /// @notice The call must carry exactly the reward if that is in coins, and no coins otherwise.
     error WrongPayment(uint256 sent, uint256 expected);
     /// @notice There is no contract at the token's address.
     error NotAToken(address token);
     /// @notice Nothing arrived.
     error NoReward();
-    /// @notice So little of the chain's own coin pays for no job.
+    /// @notice The reward is below the minimum for its coin or token.
     error RewardTooSmall(uint256 reward, uint256 least);
-    /// @notice The jobs for tokens that are not allowed are used up. Pay in coins, or ask the membership
-    /// contract's owner to call `allowToken`.
+    /// @notice The jobs for tokens that are not allowed are used up. Pay in coins, or ask the
+    /// membership contract's owner to call `allowToken`.
     error TokenNotAllowed(address token);
     /// @notice No job has this id.
     error UnknownJob(uint256 id);
     /// @notice The job was paid or refunded already.
     error JobClosed(uint256 id);
-    /// @notice This is for the job's creator alone.
+    /// @notice Only the job's creator may call this.
     error NotCreator(address caller, address creator);
     /// @notice The job was for another worker.
     error NotProvider(address worker, address provider);
-    /// @notice The proof is of another outcome than the one named.
+    /// @notice The proof shows another outcome than the one named.
     error WrongOutcome(string outcome, string expected);
-    /// @notice The proof does not lead from `settlementKey(id)` and the outcome to the certified state.
+    /// @notice The proof does not lead from `settlementKey(id)` and the outcome to the certified
+    /// state.
     error NotInState(uint256 id);
     /// @notice The cluster still has time to settle the job.
     error NotExpired(uint256 blockTimestamp, uint64 expiresAt);
     /// @notice The account has no credit in this token.
     error NothingToClaim(address token, address account);
-    /// @notice This is for the membership contract's owner alone.
+    /// @notice Only the membership contract's owner may call this.
     error NotMembershipOwner(address caller, address owner);
-    /// @notice No job may pay so large a share, or this one's creator does not agree to it.
+    /// @notice The fee is above the contract's maximum, or above the creator's limit.
     error FeeTooHigh(uint16 basisPoints, uint16 most);
-    /// @notice A fee needs an account that gets it.
+    /// @notice A fee needs a receiver.
     error NoReceiver();
-    /// @notice The GPU's model and the contact are longer than members keep.
+    /// @notice The GPU's model and the contact are too long together.
     error WorkerTooLong(uint256 length, uint256 most);
 
-    /// @notice Deposits the reward for a job. In tokens it is what really arrives of `spec.reward`, for
-    /// which the caller has to have approved this contract. In coins a worker gets it less the fee of now.
+    /// @notice Deposits the reward for a job. For a token, approve this contract first; the reward
+    /// is the amount that actually arrives. For coins, the worker gets the reward less the current
+    /// fee.
     /// @return id counted from 1
     function createJob(JobSpec memory spec) external payable returns (uint256 id);
 
-    /// @notice The same, unless the fee has come to be higher than the creator knows.
+    /// @notice Like `createJob`, but reverts if the fee is above the creator's limit.
     /// @param feeBasisPointsMax hundredths of a percent
     function createJobWithFeeLimit(JobSpec memory spec, uint16 feeBasisPointsMax)
         external
         payable
         returns (uint256 id);
 
-    /// @notice Asks the cluster to call the job off. The refund comes by `settle`, unless a worker has
-    /// earned the reward by then. To ask again does nothing.
+    /// @notice Asks the cluster to cancel the job. The refund comes by `settle`, unless a worker
+    /// has earned the reward by then. A second call does nothing.
     function cancelJob(uint256 id) external;
 
     /// @notice Pays the reward as the cluster decided. Anyone may bring the proof, which is what
     /// `GET /proof?key=` answers for `settlementKey(id)`.
-    /// @param worker whom the cluster names: confirmed, or to share with the creator; zero: the creator is refunded
+    /// @param worker the worker that the outcome names, to be paid all or half; zero: the creator
+    /// is refunded
     /// @param held what the key holds
     /// @param path from the key to the state's hash
     /// @param checkpoint of that state
@@ -150,46 +156,47 @@ interface IJobBook {
         bytes calldata signatures
     ) external;
 
-    /// @notice Refunds the creator of a job that nobody settled in time. Anyone may ask for it.
+    /// @notice Refunds the creator of a job that nobody settled in time. Anyone may call it.
     function expire(uint256 id) external;
 
     /// @notice Pays the caller all its credit in a token; zero: in the chain's own coin.
     function claim(address token) external;
 
-    /// @notice The same for any account, to which alone it is paid.
+    /// @notice Pays any account its credit. Anyone may call it.
     function claim(address token, address account) external;
 
-    /// @notice Has jobs that are created from now on pay a fee, if a worker earns their reward and it is in the
-    /// chain's own coin. For the membership contract's owner, such as a timelock.
+    /// @notice Sets the fee for later jobs. It applies to rewards in coins that a worker earns.
+    /// Only the membership contract's owner may call it.
     /// @param basisPoints hundredths of a percent, at most 1,000
-    /// @param receiver gets the fees of all jobs as they are paid; those that it refuses it can claim as any credit
+    /// @param receiver gets each fee when its job is paid, or a credit if it refuses the coins
     function setFee(uint16 basisPoints, address receiver) external;
 
-    /// @notice Allows any number of jobs with rewards in a token. All other tokens share 1,000 jobs. Only the
-    /// membership contract's owner may call it. Existing jobs are not affected.
+    /// @notice Allows any number of jobs with rewards in a token. All other tokens share 1,000
+    /// jobs. Only the membership contract's owner may call it. Existing jobs are not affected.
     /// @param rewardMin in the token's smallest unit; zero: the token is no longer allowed
     function allowToken(address token, uint256 rewardMin) external;
 
-    /// @notice Has the cluster know the caller as a worker. It is given jobs once the cluster hears from it.
-    /// @param contact for people, such as an address of e-mail; at most 256 bytes with the GPU's model
+    /// @notice Announces the caller as a worker. It gets jobs once it contacts the cluster.
+    /// @param contact for people, such as an e-mail address; at most 256 bytes together with the
+    /// GPU's model
     function registerWorker(Capabilities calldata capabilities, string calldata contact) external;
 
     /// @notice How many jobs there are; their ids count from 1.
     function jobCount() external view returns (uint256);
 
-    /// @notice What is kept of a job; all zero where there is none.
+    /// @notice A stored job; all fields are zero if there is none.
     function jobOf(uint256 id) external view returns (Job memory);
 
     /// @notice The smallest reward in an allowed token; zero for other tokens.
     function rewardMinOf(address token) external view returns (uint256);
 
-    /// @notice What an account may claim.
+    /// @notice The amount that an account can claim.
     function creditOf(address token, address account) external view returns (uint256);
 
-    /// @notice What a job pays that is created now, and who gets the fees of all jobs.
+    /// @notice The fee for new jobs, and the receiver of all fees.
     function fee() external view returns (uint16 basisPoints, address receiver);
 
-    /// @notice The key of the cluster's store that holds a job's outcome. It names what was funded: after a
-    /// reorganisation another job may have the id.
+    /// @notice The key in the cluster's store that holds a job's outcome. It includes the funding's
+    /// hash, because after a reorganisation another job may have the same id.
     function settlementKey(uint256 id) external view returns (string memory);
 }

@@ -13,7 +13,7 @@ interface INodeAccess {
 
     /// @notice A node's name has at most `lengthMax` bytes.
     error NodeNameTooLong(uint256 length, uint256 lengthMax);
-    /// @notice This is for the token's holder alone.
+    /// @notice Only the token's holder may call this.
     error NotTokenHolder(uint256 tokenId, address caller);
     /// @notice The token's node is registered: it must leave first.
     error TokenInUse(uint256 tokenId);
@@ -26,29 +26,28 @@ interface INodeAccess {
     /// @notice An address was zero where it must not be.
     error ZeroAddress();
 
-    /// @notice Mints a token without a name for its node. For the owner: whoever holds a token can
-    /// assign it to the wallet of another's new node, which may register with it.
+    /// @notice Mints a token without a node name. Only the owner may mint, because a holder can
+    /// assign its token to another operator's new node, which may then register with it.
     /// @return tokenId from 1 upwards
     function mint(address to) external returns (uint256 tokenId);
 
-    /// @notice Mints a token whose node is called `name`, at most 64 bytes. The name is for people:
-    /// it is in the event and nowhere else. For the owner.
+    /// @notice Mints a token for a node called `name`, at most 64 bytes. The name is for people,
+    /// and appears only in the event. Only the owner may call it.
     /// @return tokenId from 1 upwards
     function mintNodeAccess(address to, string calldata name) external returns (uint256 tokenId);
 
-    /// @notice Lets `nodeWallet` register with the token; zero takes that back. For its holder,
-    /// while no node is registered with it.
+    /// @notice Lets `nodeWallet` register with the token; zero undoes that. Only the holder may
+    /// call it, while no node is registered with the token.
     function assign(uint256 tokenId, address nodeWallet) external;
 
     /// @notice The wallet that may register with the token: the assigned one, else the holder.
     function nodeWalletOf(uint256 tokenId) external view returns (address);
 
-    /// @notice The token a node finds for its wallet: the one it is registered with, else the one it
-    /// was last registered with if it may be so again, else the newest with which it may register;
-    /// 0 if there is none.
-    /// @dev A convenience, which looks through all tokens. Anyone can assign a token of its own to a
-    /// wallet that never registered, and later retire the node: where others than trusted operators
-    /// hold tokens, tell the node its token.
+    /// @notice Finds a wallet's token: the one that it is registered with; else its last one, if it
+    /// may use that again; else the newest one that it may use; else 0.
+    /// @dev This may search all tokens. Any holder can assign its token to a wallet that never
+    /// registered, and later retire that node. So if untrusted accounts hold tokens, configure each
+    /// node's token instead.
     function tokenFor(address wallet) external view returns (uint256 tokenId);
 
     /// @notice Whether the token was revoked.

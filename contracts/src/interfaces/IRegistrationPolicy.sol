@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 pragma solidity 0.8.37;
 
-/// @title What a registration must prove and what its endpoint looks like
+/// @title The KMS root and app id that registrations must prove, and the format of endpoints
 interface IRegistrationPolicy {
     /// @notice Keys that this KMS root signed are accepted from now on, and no others.
     event KmsRootSet(address indexed kmsRoot);
     /// @notice Keys of this app are accepted from now on, and no others.
     event AppIdSet(address indexed appId);
 
-    /// @notice Mandate 1 has begun, and with it KMS root and app are settled.
+    /// @notice Mandate 1 has begun, so KMS root and app id can no longer change.
     error AlreadyStarted();
     /// @notice An endpoint has at least 1 and at most `lengthMax` bytes.
     error InvalidEndpointLength(uint256 length, uint256 lengthMax);
@@ -18,12 +18,12 @@ interface IRegistrationPolicy {
     /// and a path.
     error InvalidEndpoint(string endpoint);
 
-    /// @notice Accepts keys of another KMS root from now on. Those registered stay. For the owner,
-    /// before mandate 1.
+    /// @notice Sets the KMS root for later registrations. Only the owner may call it, before
+    /// mandate 1.
     function setKmsRoot(address newKmsRoot) external;
 
-    /// @notice Accepts keys of another app from now on. Those registered stay. For the owner, before
-    /// mandate 1.
+    /// @notice Sets the app id for later registrations. Only the owner may call it, before mandate
+    /// 1.
     function setAppId(address newAppId) external;
 
     /// @notice Address of the KMS root's key.

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 pragma solidity 0.8.37;
 
-/// @notice What is known of a worker. One slot.
+/// @notice A worker's record. It fits into one storage slot.
 struct Reputation {
     /// 0 to 1000, after its latest job.
     uint16 score;
@@ -9,26 +9,26 @@ struct Reputation {
     uint64 jobsFailed;
 }
 
-/// @title How workers did, for contracts of another chain than the cluster's
+/// @title Workers' reputations, for contracts on another chain than the cluster's
 interface IReputationBook {
     /// @notice A job was counted.
     event JobCounted(
         address indexed worker, bytes32 indexed job, bool succeeded, uint16 reputation
     );
-    /// @notice From now on this account alone writes.
+    /// @notice From now on only this account may write.
     event WriterSet(address indexed writer);
 
-    /// @notice This is for the writer alone.
+    /// @notice Only the writer may call this.
     error NotWriter(address caller, address writer);
 
-    /// @notice Counts a job for a worker, once: one that was counted changes nothing, and is no error, so
-    /// that whoever does not know whether a transaction came through can send it again. Others may have
-    /// failed at the same job, or agreed on its result: it is counted for each of them.
+    /// @notice Counts a job for a worker. A repeated call does nothing and is no error, so a
+    /// transaction can safely be sent again. One job can be counted for several workers, which
+    /// failed at it or agreed on its result.
     /// @param job its id in the cluster, as text: "c5"
-    /// @param reputation the worker's after this job
+    /// @param reputation the worker's score after this job
     function incrementJobs(address worker, bytes32 job, bool succeeded, uint16 reputation) external;
 
-    /// @notice Has another account write. For the owner.
+    /// @notice Names another writer. Only the owner may call it.
     function setWriter(address writer) external;
 
     /// @notice The one account that writes: the wallet of the cluster's service.

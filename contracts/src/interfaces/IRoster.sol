@@ -10,9 +10,9 @@ import {
     MandateReason
 } from "./MembershipTypes.sol";
 
-/// @title Who is a member
+/// @title Registration, departure and revocation of nodes
 interface IRoster {
-    /// @notice The contract was deployed with these sizes, for good.
+    /// @notice The contract was deployed with these sizes, which never change.
     event SizesSet(uint16 genesisSize, uint16 maxMembers);
     /// @notice A mandate began. This is the event that nodes follow.
     event MandateStarted(uint64 indexed mandate, uint8 indexed leader, MandateReason reason);
@@ -28,7 +28,7 @@ interface IRoster {
     event NodeReregistered(
         uint64 indexed mandate, uint8 indexed slot, bytes32 bootKey, bytes32 quoteHash
     );
-    /// @notice A node started anew. Makes restarts public; changes nothing.
+    /// @notice A node restarted. The event only makes that public.
     event BootAnnounced(
         uint64 indexed mandate,
         uint8 indexed slot,
@@ -36,16 +36,16 @@ interface IRoster {
         bytes32 bootKey,
         bytes32 quoteHash
     );
-    /// @notice Clients find the node elsewhere.
+    /// @notice The node's URL for clients changed.
     event EndpointUpdated(uint64 indexed mandate, uint8 indexed slot, string endpoint);
-    /// @notice Members find the node elsewhere.
+    /// @notice The node's address for members changed.
     event PeerEndpointUpdated(uint64 indexed mandate, uint8 indexed slot, string peerEndpoint);
-    /// @notice An active member is to be removed: it, its token's holder or a quorum asked for that.
+    /// @notice An active member was marked for removal, by itself, its token's holder or a quorum.
     event NodeDeparting(uint64 indexed mandate, uint8 indexed slot, uint256 indexed tokenId);
     /// @notice A node that was not active yet is no longer registered.
     event NodeDropped(uint64 indexed mandate, uint8 indexed slot, uint256 indexed tokenId);
-    /// @notice The token can never admit a node again, nor can a wallet or an instance register
-    /// whose last registration was with it. `wallet` is the one registered now; zero: none.
+    /// @notice The token is revoked for good. So are the wallet and the instance that last
+    /// registered with it. `wallet` is the one that is registered now, or zero.
     event NodeRevoked(uint64 indexed mandate, uint256 indexed tokenId, address indexed wallet);
 
     /// @notice The wallet is not registered.
@@ -56,15 +56,15 @@ interface IRoster {
     error WalletInUse(address wallet);
     /// @notice The token that the wallet was last registered with is revoked.
     error WalletRevoked(address wallet);
-    /// @notice dstack gives every instance an id; zero is none.
+    /// @notice The instance id must not be zero.
     error ZeroInstanceId();
-    /// @notice A boot key is an Ed25519 public key; zero is none.
+    /// @notice The boot key, an Ed25519 public key, must not be zero.
     error ZeroBootKey();
     /// @notice All 256 slots are taken by active and pending nodes.
     error NoFreeSlot();
-    /// @notice An active member's boot key changes by a cold start alone.
+    /// @notice Only a cold start changes an active member's boot key.
     error AlreadyActive(uint8 slot);
-    /// @notice The member is to be removed already.
+    /// @notice The member is already marked for removal.
     error AlreadyDeparting(uint8 slot);
     /// @notice No node is registered with the token.
     error TokenNotInUse(uint256 tokenId);
@@ -72,55 +72,56 @@ interface IRoster {
     error InvalidSizes(uint256 genesisSize, uint256 maxMembers);
 
     /// @notice Registers the caller's node with a token that names the caller, and makes it a
-    /// genesis member or a pending one. The registration that completes the genesis starts mandate 1.
+    /// genesis member or a pending one. The registration that completes the genesis starts mandate
+    /// 1.
     /// @param proof shows that the app's key, signed by the KMS root, signed the caller's key for
     /// the purpose `cluster-node:` + the record's instance id
     function register(uint256 tokenId, NodeRecord calldata record, KeyProof calldata proof)
         external;
 
-    /// @notice Tells clients where the caller's node now is. For registered nodes.
+    /// @notice Sets the URL at which clients reach the caller's node, which must be registered.
     function update(string calldata endpoint) external;
 
-    /// @notice Tells members where the caller's node now is. For registered nodes.
+    /// @notice Sets the address at which members reach the caller's node, which must be registered.
     function updatePeerEndpoint(string calldata peerEndpoint) external;
 
-    /// @notice Replaces the caller's boot key after a restart. For genesis members before mandate 1
-    /// and for pending nodes: neither is part of a roster that a log could name.
+    /// @notice Replaces the caller's boot key after a restart. Only pending nodes, and genesis
+    /// members before mandate 1, may call it: no log names their boot keys yet.
     function reregister(bytes32 bootKey, bytes32 quoteHash) external;
 
-    /// @notice Makes a restart of the caller's node public. For registered nodes.
+    /// @notice Announces a restart of the caller's node, which must be registered.
     function announceBoot(bytes32 bootKey, bytes32 quoteHash) external;
 
     /// @notice Asks for the caller's node to be removed. A node that is not active goes at once, an
     /// active one when the leader removes it.
     function leave() external;
 
-    /// @notice As `leave`, for a node that can no longer ask itself. For the token's holder.
+    /// @notice Like `leave`, for a node that can no longer call it. Only the token's holder may
+    /// call this.
     function retire(uint256 tokenId) external;
 
-    /// @notice Revokes a token and whatever is registered with it, for good. For the owner.
-    /// A node that is not active goes at once. An active member stays counted in the roster, so
-    /// that the mandate, the leader and the quorum are as before, until the leader removes it; but it
-    /// can no longer vote, certify or be named leader, and if it leads, it can only hand over.
-    /// Nothing undoes it. Unless a quorum of the roster is left that is alive and not revoked, a
-    /// revoked leader that keeps silent ends the cluster.
+    /// @notice Revokes a token and its node for good. Only the owner may call it. A node that is
+    /// not active is dropped at once. An active member stays in the roster until the leader removes
+    /// it, so mandate, leader and quorum do not change. But it cannot vote, certify or become
+    /// leader, and as the leader it can only hand over. If a revoked leader stays silent and no
+    /// quorum of live, unrevoked members is left, the cluster stops for good.
     function revoke(uint256 tokenId) external;
 
     /// @notice Mandate, leader, active members and beginnings at one block.
-    /// @dev A beginning is sha256(the beginning that it follows, its mandate as 8 bytes, the boot keys
-    /// of its roster ascending by slot). The genesis follows the empty log, which is zero.
+    /// @dev A beginning is sha256(the beginning that it follows, its mandate as 8 bytes, the boot
+    /// keys of its roster ascending by slot). The genesis follows the empty log, which is zero.
     function cluster() external view returns (ClusterView memory);
 
     /// @notice The nodes that wait to be admitted, ascending by slot.
     function pending() external view returns (Member[] memory);
 
-    /// @notice What the contract takes a wallet for.
+    /// @notice A wallet's standing, slot and token.
     function nodeOf(address wallet) external view returns (NodeView memory);
 
     /// @notice The current mandate; 0 before the genesis is complete.
     function mandate() external view returns (uint64);
 
-    /// @notice How many members a majority of the roster has.
+    /// @notice The size of a majority of the roster.
     function quorum() external view returns (uint256);
 
     /// @notice The most members that may be active at once.

@@ -11,9 +11,9 @@ enum MandateReason {
     ColdStart
 }
 
-/// @notice What the contract takes a wallet for.
-/// `Genesis`: registered, mandate 1 has not begun. `Pending`: registered later, not admitted yet.
-/// `Left`: was registered and is no more. `Revoked` outweighs all others.
+/// @notice A wallet's standing. `Genesis`: registered before mandate 1, which has not begun yet.
+/// `Pending`: registered later, and not admitted yet. `Left`: no longer registered. `Revoked` takes
+/// precedence over all others.
 enum NodeStanding {
     None,
     Genesis,
@@ -23,12 +23,12 @@ enum NodeStanding {
     Revoked
 }
 
-/// @notice What a deployment settles: the sizes for good, the rest until the owner changes it.
+/// @notice The constructor's settings. Name, symbol and sizes never change.
 struct Configuration {
     /// ERC-721 name and symbol of the tokens.
     string name;
     string symbol;
-    /// Who may mint, revoke and keep the allow-lists.
+    /// The account that may mint, revoke and keep the allow-lists.
     address owner;
     /// Address of the KMS root's secp256k1 key.
     address kmsRoot;
@@ -38,7 +38,7 @@ struct Configuration {
     uint16 maxMembers;
 }
 
-/// @notice What a node says of itself when it registers.
+/// @notice The data that a node registers with.
 struct NodeRecord {
     /// dstack's instance id.
     bytes20 instanceId;
@@ -86,7 +86,7 @@ struct ClusterView {
     /// Mandate of the last cold start, 0 if there was none.
     uint64 coldMandate;
     uint16 genesisSize;
-    /// What a log may begin with, oldest first: the genesis, then each cold start.
+    /// The beginnings, oldest first: the genesis, then each cold start.
     bytes32[] beginnings;
     /// Active members, ascending by slot.
     Member[] members;
@@ -95,16 +95,16 @@ struct ClusterView {
 /// @notice A wallet's own standing.
 struct NodeView {
     NodeStanding standing;
-    /// Means something only for a registered node.
+    /// Valid only for a registered node.
     uint8 slot;
     /// The token it is, or was last, registered with; 0 if none.
     uint256 tokenId;
 }
 
-/// @notice What members sign once they have applied a checkpoint of the log.
+/// @notice The message that members sign once they have applied the log up to a checkpoint.
 struct Checkpoint {
-    /// What tells the log from all others: the contract's newest beginning. Where the log began with
-    /// an earlier one, since that cold start came to nothing, it is sha256(newest, its own).
+    /// Identifies the log: the contract's newest beginning. If that cold start had no result and
+    /// the log began earlier, it is sha256(newest beginning, the log's own beginning).
     bytes32 beginning;
     /// Index of the last log entry covered: the size of the Merkle tree.
     uint64 index;

@@ -1,22 +1,22 @@
 // SPDX-License-Identifier: Apache-2.0
 pragma solidity 0.8.37;
 
-/// @title The shape of endpoints
-/// @notice Strict, so that no two readers split a URL differently. A host is lower-case letters, digits,
-/// dots and hyphens, and ends with the endpoint, its port or its path; and no endpoint holds an at sign
-/// or a backslash, which would move the host elsewhere.
+/// @title The format of endpoints
+/// @notice The format is strict, so that all URL parsers agree on the host. A host has lower-case
+/// letters, digits, dots and hyphens, and is followed by a port, a path or nothing. At signs and
+/// backslashes are refused, because they would change which part is the host.
 library Endpoints {
     uint256 internal constant ENDPOINT_BYTES_MAX = 256;
 
-    /// @notice Position of the first byte that no endpoint may hold, or the length: anything but
-    /// visible ASCII, and the two bytes named above.
+    /// @notice Position of the first forbidden byte, or the length if there is none. All visible
+    /// ASCII is allowed, except at sign and backslash.
     function firstForbidden(bytes calldata text) internal pure returns (uint256 position) {
         while (position < text.length && _isAllowed(text[position])) ++position;
     }
 
-    /// @notice Whether it is http or https and a host, then perhaps a port and a path.
+    /// @notice Whether the endpoint is http or https and a host, optionally with a port and a path.
     function hasHost(bytes calldata endpoint) internal pure returns (bool) {
-        // A conversion to fewer bytes takes the first ones, and pads if there are none.
+        // Converting to `bytes8` takes the first eight bytes, and pads a shorter text.
         uint256 start = bytes8(endpoint) == "https://" ? 8 : 7;
         if (start == 7 && bytes7(endpoint) != "http://") return false;
         uint256 end = start;

@@ -24,8 +24,8 @@ library KmsSignatureChain {
     /// or app key. `signer` is zero if it is malformed.
     error InvalidKmsSignature(address signer, address expected);
 
-    /// @notice Returns if the chain shows that `caller`'s key was derived for `instanceId` of the
-    /// app, under the root; reverts with the reason if not.
+    /// @notice Reverts unless the proof shows that `caller`'s key was derived for this instance of
+    /// the app, under this KMS root.
     function requireValid(
         KeyProof calldata proof,
         address caller,
@@ -50,7 +50,7 @@ library KmsSignatureChain {
         require(kmsSigner == kmsRoot, InvalidKmsSignature(kmsSigner, kmsRoot));
     }
 
-    /// @notice What the app key signs for a node key.
+    /// @notice The hash that the app key signs for a node key.
     function appMessageHash(bytes calldata derivedPublicKey, bytes20 instanceId)
         internal
         pure
@@ -67,7 +67,7 @@ library KmsSignatureChain {
         );
     }
 
-    /// @notice What the KMS root signs for an app key.
+    /// @notice The hash that the KMS root signs for an app key.
     function kmsMessageHash(bytes calldata appPublicKey, address appId)
         internal
         pure
@@ -77,8 +77,8 @@ library KmsSignatureChain {
         return keccak256(abi.encodePacked("dstack-kms-issued:", appId, _compress(appPublicKey)));
     }
 
-    /// @dev That the point lies on the curve is not checked: nobody can sign for, or be the account
-    /// of, a point that does not.
+    /// @dev Does not check that the point is on the curve: a point off the curve has no private
+    /// key, so it can neither sign nor call.
     function _addressOf(bytes calldata publicKey) private pure returns (address) {
         require(
             publicKey.length == PUBLIC_KEY_BYTES,

@@ -42,16 +42,18 @@ library MerkleLog {
         return lastPosition == 0 && node == root;
     }
 
-    /// @notice The hash of a node with these two below.
-    /// @dev SHA-256(1, left, right), by hand for a sixth of the gas: a path has some twenty of them.
+    /// @notice The hash of a node with these two children.
+    /// @dev SHA-256(1, left, right). Assembly takes a sixth of the gas, and a path has about twenty
+    /// nodes.
     function parent(bytes32 left, bytes32 right) internal view returns (bytes32 node) {
         assembly ("memory-safe") {
-            // Written to free memory, and not kept.
+            // Uses free memory without allocating it.
             let input := mload(0x40)
             mstore8(input, 1)
             mstore(add(input, 1), left)
             mstore(add(input, 33), right)
-            // It fails for want of 96 gas alone, and then one is left here: nothing goes on from that.
+            // The call fails only with less than 96 gas. Then one unit is left here, and the
+            // transaction runs out of gas.
             pop(staticcall(gas(), 2, input, 65, 0, 32))
             node := mload(0)
         }

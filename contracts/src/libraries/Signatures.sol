@@ -6,12 +6,12 @@ import {ECDSA} from "@openzeppelin/contracts/utils/cryptography/ECDSA.sol";
 /// @title Signatures of 65 bytes: r, s, v
 library Signatures {
     uint256 internal constant SIGNATURE_BYTES = 65;
-    /// What v is above the parity of the nonce point: 27 in Ethereum, 0 in dstack.
+    /// The offset of v from the parity bit: 27 in Ethereum, 0 in dstack.
     uint8 internal constant ETHEREUM_V = 27;
     uint8 internal constant DSTACK_V = 0;
 
-    /// @notice Whose signature over `messageHash` this is; zero, which is nobody, if it is
-    /// malformed, has a high s or another v.
+    /// @notice Recovers the signer of `messageHash`. Returns zero if the signature is malformed, or
+    /// has a high s or a wrong v.
     function signerOf(bytes32 messageHash, bytes calldata signature, uint8 vOrigin)
         internal
         pure

@@ -19,8 +19,8 @@ library SlotBitmap {
 
     /// @notice The lowest slot of a set that is not empty.
     function lowest(uint256 bitmap) internal pure returns (uint8) {
-        // Unchecked: negation wraps, which is what isolates the lowest bit. The cast holds because
-        // log2 of 256 bits is at most 255.
+        // Unchecked: the negation must wrap to isolate the lowest bit. The cast is safe, because
+        // the logarithm is at most 255.
         unchecked {
             return uint8(Math.log2(bitmap & (~bitmap + 1)));
         }
@@ -43,8 +43,8 @@ library SlotBitmap {
     }
 
     /// @notice How many slots are in the set.
-    /// @dev Adds bits in parallel: pairs, nibbles, bytes, then the 32 bytes by one multiplication,
-    /// whose top byte is their sum. That byte cannot hold 256, so the full set stands aside.
+    /// @dev Adds bits in parallel: pairs, nibbles, bytes, then all 32 bytes by one multiplication,
+    /// whose top byte is their sum. That byte cannot hold 256, so the full set is a special case.
     function count(uint256 bitmap) internal pure returns (uint256) {
         if (bitmap == type(uint256).max) return 256;
 

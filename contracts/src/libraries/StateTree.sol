@@ -3,11 +3,11 @@ pragma solidity 0.8.37;
 
 import {MerkleLog} from "./MerkleLog.sol";
 
-/// @notice What a key held, as etcd counts it.
+/// @notice A key's value and etcd's metadata.
 struct Held {
     uint48 createRevision;
     uint48 modRevision;
-    /// Counts the key's writes since it was made, from 1.
+    /// The number of writes since the key was created, from 1.
     uint48 version;
     /// 0: none.
     uint64 lease;
@@ -15,24 +15,24 @@ struct Held {
     bytes value;
 }
 
-/// @notice A key that is there, as the tree has it.
+/// @notice The leaf of an existing key.
 struct StateLeaf {
     bytes32 keyHash;
     bytes32 recordHash;
 }
 
-/// @notice What leads from a key's place to the state's hash.
+/// @notice The Merkle path from a key to the state's hash.
 struct StatePath {
-    /// Of the store, when it was so.
+    /// The store's revision in this state.
     uint48 revision;
     uint48 compacted;
     /// From the leaf upwards.
     bytes32[] siblings;
 }
 
-/// @title The hash of the replicated state: of a Merkle tree over its keys, with SHA-256
-/// @dev A binary trie by the bits of the keys' hashes, in which a subtree of one leaf is that leaf, and
-/// one of none is zero. All that is hashed begins with a byte that says what it is.
+/// @title The SHA-256 Merkle tree over the keys of the replicated state
+/// @dev A binary trie over the bits of the keys' hashes. A subtree with one leaf has that leaf's
+/// hash, and an empty one has zero. Every hashed input starts with a byte that gives its type.
 library StateTree {
     /// @notice Whether a key holds this in the state with that hash.
     function holds(
@@ -46,7 +46,8 @@ library StateTree {
     }
 
     /// @notice Whether a key holds nothing in the state with that hash.
-    /// @param neighbour the key that stands alone where this one would; zeros: none does
+    /// @param neighbour the only leaf in the subtree where this key would be; zeros if that subtree
+    /// is empty
     function lacks(
         bytes32 stateHash,
         bytes calldata key,
@@ -56,7 +57,7 @@ library StateTree {
         bytes32 keyHash = _keyHash(key);
         if (neighbour.keyHash == 0) return _stateHash(keyHash, 0, path) == stateHash;
         if (neighbour.keyHash == keyHash) return false;
-        // They share the way from the root: as many bits as there are siblings.
+        // Both hashes must start with the same bits, one for each sibling.
         uint256 difference = uint256(neighbour.keyHash ^ keyHash);
         if (difference >> (256 - path.siblings.length) != 0) return false;
         bytes32 leaf = _leafHash(neighbour.keyHash, neighbour.recordHash);
@@ -69,7 +70,7 @@ library StateTree {
         returns (bytes32)
     {
         bytes32[] calldata siblings = path.siblings;
-        // Its lowest bit says on which side the node is, now and after each step up.
+        // At each step up, the lowest bit says on which side the node is.
         uint256 way = uint256(keyHash) >> (256 - siblings.length);
         for (uint256 i = 0; i < siblings.length; ++i) {
             bytes32 sibling = siblings[i];
