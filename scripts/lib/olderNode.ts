@@ -9,7 +9,9 @@ function groupInto<Key, Item>(
   let at = 0;
   for (const item of items) {
     const key = keyOf(item, at);
-    groups.set(key, [...(groups.get(key) ?? []), item]);
+    const group = groups.get(key);
+    if (group === undefined) groups.set(key, [item]);
+    else group.push(item);
     at += 1;
   }
   return groups;

@@ -1,0 +1,82 @@
+/** Defines and checks the options of `move`. */
+import { type Command, Option } from "commander";
+import { httpUrl } from "../../lib/arguments.ts";
+import { newCommand, UsageError } from "../../lib/command.ts";
+
+/** How to reach one of the two clusters. */
+export type Place = {
+  readonly url: string;
+  readonly rpcUrl: string;
+  readonly token: string | undefined;
+  /** The password of its user `root`. */
+  readonly password: string | undefined;
+};
+
+export type MoveOptions = {
+  readonly from: Place;
+  readonly to: Place;
+  readonly dryRun: boolean;
+  readonly overwrite: boolean;
+  readonly despiteUnsettled: boolean;
+};
+
+type Parsed = Omit<MoveOptions, "from" | "to"> & {
+  readonly from?: string;
+  readonly to?: string;
+  readonly rpc?: string;
+  readonly toRpc?: string;
+  readonly fromToken?: string;
+  readonly toToken?: string;
+};
+
+const notes = `
+Start the new cluster first (\`deploy --dir next …\`), and stop the clients that write to the old one. Then run
+this until it ends with 0: each run says what is left to do. It changes nothing in the old cluster, and sends no
+transaction. Once everything is copied, it writes no more to the new cluster either.
+
+Copied are keys without leases, the counter, flags, your services' tables unless they are guarded, users and
+roles. Passwords cannot be read, so users come without them. On the same chain the new members follow the old
+governance, so voting tokens and stakes stay as they are.
+
+With permissions on, it needs root at both clusters: tokens as \`login\` prints them, or root's passwords in
+FROM_PASSWORD and TO_PASSWORD. Reach clusters in CVMs through \`connect\`.
+`;
+
+export function command(): Command {
+  return newCommand({
+    name: "move",
+    description: "Guides the move of a cluster to a new membership contract, and copies its data.",
+    notes,
+    examples: [
+      ["move --from OLD --to NEW --rpc URL --dry-run", "what would be copied, and what blocks it"],
+      ["move --from OLD --to NEW --rpc URL", "copies it"],
+    ],
+    ends: ["everything is copied", "something blocks the move, or is left to do"],
+  })
+    .option("--from <url>", "a member of the old cluster", httpUrl)
+    .option("--to <url>", "a member of the new cluster", httpUrl)
+    .addOption(new Option("--rpc <url>", "their chain").env("ETH_RPC_URL").argParser(httpUrl))
+    .option("--to-rpc <url>", "the new cluster's chain, if it is another one", httpUrl)
+    .addOption(new Option("--from-token <token>", "root's, at the old cluster").env("FROM_TOKEN"))
+    .addOption(new Option("--to-token <token>", "root's, at the new cluster").env("TO_TOKEN"))
+    .option("--dry-run", "changes nothing", false)
+    .option("--overwrite", "replaces and deletes keys in which the new cluster differs", false)
+    .option("--despite-unsettled", "moves although jobs or proposals are open", false);
+}
+
+/** @throws UsageError; HelpWanted for `--help` */
+export function parseMoveOptions(args: readonly string[]): MoveOptions {
+  const parsed = command().parse(args, { from: "user" }).opts<Parsed>();
+  const { from, to, rpc, toRpc, fromToken, toToken, ...switches } = parsed;
+  if (from === undefined || to === undefined || rpc === undefined) {
+    throw new UsageError(
+      "expected --from and --to, a member of each cluster, and --rpc, their chain",
+    );
+  }
+  const { FROM_PASSWORD: fromPassword, TO_PASSWORD: toPassword } = process.env;
+  return {
+    ...switches,
+    from: { url: from, rpcUrl: rpc, token: fromToken, password: fromPassword },
+    to: { url: to, rpcUrl: toRpc ?? rpc, token: toToken, password: toPassword },
+  };
+}

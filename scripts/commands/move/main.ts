@@ -1,0 +1,127 @@
+/**
+ * Moves a cluster's data to the cluster of a new membership contract.
+ *
+ * Each run compares the two clusters and writes only what is missing, so an interrupted one can be repeated. The copy is
+ * complete if the old cluster has not changed during it. The new cluster then gets a record of that, and later runs
+ * write nothing: they would bring back keys and rights that its clients have removed since.
+ */
+import { createHash } from "node:crypto";
+import { z } from "zod";
+import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
+import { mention } from "../../lib/terminal.ts";
+import { type Access, missingGrants, readAccess } from "./access.ts";
+import { type MoveOptions, parseMoveOptions } from "./cli.ts";
+import { type Cluster, isSameChain, openCluster } from "./cluster.ts";
+import { planGovernance } from "./governance.ts";
+import { copyKeys, differing, type Keys, nameOf, readCarried, recordKey } from "./keys.ts";
+import { blockersOf, type Findings, reportOf, type State } from "./report.ts";
+import { findUnsettled } from "./unsettled.ts";
+
+type Content = {
+  readonly keys: Keys;
+  readonly access: Access;
+  /** A hash of everything that is carried over. */
+  readonly digest: string;
+};
+
+/** The value of `recordKey`. */
+const recordSchema = z.object({
+  format: z.literal(1),
+  /** The old cluster's chain id and contract. */
+  from: z.string(),
+  digest: z.string(),
+  guarded: z.array(z.string()).readonly(),
+});
+type MoveRecord = z.output<typeof recordSchema>;
+
+export async function main(args: readonly string[]): Promise<Result> {
+  const options = parseMoveOptions(args);
+  const opened: Cluster[] = [];
+  try {
+    for (const side of ["from", "to"] as const) opened.push(await openCluster(options[side], side));
+    const [old, next] = opened as [Cluster, Cluster];
+    const { text, ...document } = reportOf(await move(old, next, options), options);
+    const isDone = document.toDo.length === 0;
+    return { exitCode: isDone ? exitCodes.done : exitCodes.notDone, document, text };
+  } finally {
+    for (const { etcd } of opened) etcd.close();
+  }
+}
+
+async function move(old: Cluster, next: Cluster, options: MoveOptions): Promise<Findings> {
+  const sharesChain = await isSameChain(old, next);
+  if (sharesChain && old.contract === next.contract) {
+    throw new UsageError(
+      `both clusters have the contract ${old.contract}: expected the new cluster in --to, and --to-rpc if it is on another chain`,
+    );
+  }
+  const from = `${old.chainId}:${old.contract}`;
+  const record = await readRecord(next);
+  if (record !== null && record.from !== from) {
+    throw new UsageError(
+      `${next.url} has taken over ${record.from} already: expected a new cluster in --to`,
+    );
+  }
+  mention("Reading both clusters.");
+  const unsettled = await findUnsettled(old);
+  const { governance, missing } = await planGovernance(old, next, sharesChain);
+  const [wanted, present] = await Promise.all([
+    readContent(old),
+    record ? null : readContent(next),
+  ]);
+  const found = {
+    old,
+    next,
+    unsettled,
+    governance,
+    keys: wanted.keys,
+    access: wanted.access,
+    conflicts: differing(present?.keys.carried ?? [], wanted.keys.carried).map(nameOf),
+    extraGrants: present === null ? [] : missingGrants(present.access, wanted.access),
+    guarded: record?.guarded ?? [],
+  };
+  if (present === null) {
+    return { ...found, state: record?.digest === wanted.digest ? "copied" : "changedAfterCopy" };
+  }
+  if (blockersOf(found, options).length > 0) return { ...found, state: "blocked" };
+  if (options.dryRun) return { ...found, state: "ready" };
+
+  mention("Copying.");
+  for (const { path, body } of missingGrants(wanted.access, present.access)) {
+    await next.etcd.ask(path, body);
+  }
+  const guarded = await copyKeys(next.etcd, wanted.keys.carried, present.keys.carried);
+  for (const [name, source] of missing) await next.put(`/api/v1/events/sources/${name}`, source);
+
+  const { digest } = await readContent(old);
+  const state: State = digest === wanted.digest ? "copied" : "changedDuringCopy";
+  if (state === "copied") await writeRecord(next, { from, digest, guarded });
+  return { ...found, guarded, state };
+}
+
+async function readContent(cluster: Cluster): Promise<Content> {
+  const [keys, access] = await Promise.all([readCarried(cluster.etcd), readAccess(cluster)]);
+  const hash = createHash("sha256");
+  for (const { key, value } of keys.carried) hash.update(`${key} ${value}\n`);
+  for (const { path, body } of access.grants) hash.update(JSON.stringify([path, body]));
+  return { keys, access, digest: hash.digest("hex") };
+}
+
+async function readRecord({ etcd }: Cluster): Promise<MoveRecord | null> {
+  const { kvs = [] } = (await etcd.ask("kv/range", { key: btoa(recordKey) })) as {
+    readonly kvs?: readonly { readonly value?: string }[];
+  };
+  const [held] = kvs;
+  if (held === undefined) return null;
+  try {
+    return recordSchema.parse(JSON.parse(Buffer.from(held.value ?? "", "base64").toString()));
+  } catch (cause) {
+    const remedy = "expected the release that wrote it, or that key to be deleted";
+    throw new UsageError(`${recordKey} in the new cluster cannot be read: ${remedy}`, { cause });
+  }
+}
+
+async function writeRecord({ etcd }: Cluster, record: Omit<MoveRecord, "format">): Promise<void> {
+  const value = Buffer.from(JSON.stringify({ format: 1, ...record })).toString("base64");
+  await etcd.ask("kv/put", { key: btoa(recordKey), value });
+}

@@ -1,0 +1,177 @@
+/** Tells how far a move is, what the operator has to do, and what stays behind. */
+import * as Value from "ox/Value";
+import { shellWord } from "../../lib/shellWord.ts";
+import { type Access, type Grant, passwordUsers } from "./access.ts";
+import type { MoveOptions } from "./cli.ts";
+import type { Cluster } from "./cluster.ts";
+import type { Governance } from "./governance.ts";
+import { type Keys, recordKey } from "./keys.ts";
+import type { Unsettled } from "./unsettled.ts";
+
+export type State = "blocked" | "ready" | "copied" | "changedDuringCopy" | "changedAfterCopy";
+
+export type Findings = {
+  readonly state: State;
+  readonly old: Cluster;
+  readonly next: Cluster;
+  readonly unsettled: Unsettled;
+  readonly governance: Governance | null;
+  /** The old cluster's content. */
+  readonly keys: Keys;
+  readonly access: Access;
+  /** Keys that the new cluster had with other values, or that only it had. */
+  readonly conflicts: readonly string[];
+  /** Users and rights that only the new cluster has. */
+  readonly extraGrants: readonly Grant[];
+  /** Tables that could not be copied. */
+  readonly guarded: readonly string[];
+};
+
+const shownMax = 10;
+
+/** By service. The others have nothing that an operator would miss. */
+const leftByService: Readonly<Record<string, string>> = {
+  jobs: "The history of jobs.",
+  workers: "Workers and their reputations: they register again, and start anew.",
+  content: "Files: download those that you need, and upload them to the new cluster.",
+  deployments: "Deployments: deploy them again, with their secret variables.",
+  events:
+    "Events of your own contracts: have the new members follow them, from the present block on.",
+};
+
+export function reportOf(findings: Findings, options: MoveOptions) {
+  const { state, old, next, keys, access, unsettled, governance } = findings;
+  const isUncopied = state === "blocked" || state === "ready";
+  const toDo = isUncopied ? blockersOf(findings, options) : stepsAfterCopy(findings, options);
+  const notes = notesOf(findings);
+  const left = leftBehind(findings);
+  const counts = {
+    keys: keys.carried.length,
+    users: access.users.length,
+    roles: access.roles.length,
+  };
+  const content = Object.entries(counts)
+    .map(([name, count]) => `${name}: ${count}`)
+    .join(", ");
+  const verdict = isUncopied
+    ? `Nothing was changed. To be copied: ${content}.`
+    : `The old cluster has ${content}.`;
+  const lines = [
+    `From ${old.contract} to ${next.contract}. ${state === "copied" ? `Copied: ${content}.` : verdict}`,
+    ...section("Do this, then run the command again:", toDo),
+    ...section("Note:", notes),
+    ...section("This stays with the old cluster:", left),
+  ];
+  if (state === "copied" && toDo.length === 0) {
+    lines.push(
+      "",
+      "Send the clients to the new cluster. Run this once more, and then stop the old one.",
+    );
+  }
+  const text = lines.join("\n");
+  return { state, ...counts, unsettled, governance, toDo, notes, left, text };
+}
+
+/** The reasons why nothing may be copied yet. */
+export function blockersOf(
+  findings: Omit<Findings, "state">,
+  options: MoveOptions,
+): readonly string[] {
+  const { old, next, conflicts } = findings;
+  const blockers = [...unsettledSteps(findings, options)];
+  if (old.hasPermissions && !next.hasPermissions) {
+    blockers.push(
+      "Turn permissions on in the new cluster, or anybody could read the copied keys: `etcdctl user add root && etcdctl auth enable`.",
+    );
+  }
+  if (conflicts.length > 0 && !options.overwrite) {
+    blockers.push(
+      `The new cluster has keys that the old one has not, or with other values: ${listed(conflicts)}. If no client has written them there, add --overwrite, which deletes or replaces them.`,
+    );
+  }
+  return blockers;
+}
+
+function unsettledSteps(
+  { unsettled }: Pick<Findings, "unsettled">,
+  options: MoveOptions,
+): readonly string[] {
+  if (options.despiteUnsettled) return [];
+  const { jobs, proposals } = unsettled;
+  const steps = [
+    jobs.length > 0 &&
+      `Settle the jobs ${listed(jobs)}, whose rewards only the old members can release: wait for them or \`job cancel\` them, then \`job settle\`.`,
+    proposals.length > 0 &&
+      `Let the proposals ${listed(proposals)} end, which concern the old contracts: \`governance carry\` those that pass.`,
+  ];
+  return steps.flatMap((step) => (step === false ? [] : [`${step} Or add --despite-unsettled.`]));
+}
+
+function stepsAfterCopy(findings: Findings, options: MoveOptions): readonly string[] {
+  const { state, old, next, governance } = findings;
+  const steps = [...unsettledSteps(findings, options)];
+  if (state === "changedDuringCopy") {
+    steps.push(
+      "The old cluster was written to during the copy. Stop its clients, and add --overwrite.",
+    );
+  }
+  if (state === "changedAfterCopy") {
+    steps.push(
+      `The old cluster was written to after the copy, and the new one lacks these writes. Stop its clients. If the new one has no clients yet, delete its key ${recordKey} and add --overwrite. Otherwise copy the keys by \`store save --prefix\` and \`store restore\`.`,
+    );
+  }
+  for (const { user, role } of old.workloads) {
+    if (next.workloads.some((each) => each.user === user && each.role === role)) continue;
+    steps.push(
+      `Give a workload its role again: \`workload ${user} --role ${shellWord(role)} --contract ${next.contract} --rpc …\`.`,
+    );
+  }
+  if (governance?.isKept && old.owner === governance.timelock && next.owner !== old.owner) {
+    steps.push(
+      `Give the new contract to the votes: its owner calls \`transferOwnership(${governance.timelock})\`, then \`governance propose --call ${next.contract} 'acceptOwnership()'\`.`,
+    );
+  }
+  return steps;
+}
+
+function notesOf({ access, extraGrants, governance, unsettled }: Findings): readonly string[] {
+  const users = passwordUsers(access);
+  const notes = [
+    users.length > 0 &&
+      `Passwords are not copied. Run \`etcdctl user passwd\` for each user that had one: ${users.join(", ")}.`,
+    extraGrants.length > 0 &&
+      `Only the new cluster has these, and keeps them: ${listed(extraGrants.map(({ text }) => text))}.`,
+    unsettled.jobs.length > 0 &&
+      "If the old members stop before a job is settled, its worker is not paid, and `expire` refunds its creator.",
+    governance !== null && stakesText(governance),
+    "Revisions, terms and indexes start anew: reset whatever compares fencing tokens.",
+  ];
+  return notes.filter((note) => note !== false);
+}
+
+function stakesText({ isKept, staked, staking, coolDownDays }: Governance): string {
+  const stakes = `${Value.formatEther(staked)} staked tokens`;
+  return isKept
+    ? `The new members follow the same governance: voting tokens and the ${stakes} stay valid. The new job book has no fee until it is set.`
+    : `The ${stakes} in ${staking} have no vote in the new cluster, which has another governance or chain. Their holders get them back by \`governance unstake\`, and \`withdraw\` ${coolDownDays} days later; neither needs the old members.`;
+}
+
+function leftBehind({ keys, guarded }: Findings): readonly string[] {
+  return [
+    "Membership tokens, the coins in the nodes' wallets, the log with its receipts, and idempotency keys.",
+    ...(keys.leased > 0 ? [`Keys with leases, such as locks: ${keys.leased}.`] : []),
+    ...(guarded.length > 0
+      ? [`Guarded tables, which only their service can write: ${guarded.join(", ")}.`]
+      : []),
+    ...[...keys.services].flatMap((service) => leftByService[service] ?? []),
+  ];
+}
+
+function section(heading: string, items: readonly string[]): readonly string[] {
+  return items.length === 0 ? [] : ["", heading, ...items.map((item) => `  - ${item}`)];
+}
+
+function listed(names: readonly string[]): string {
+  const more = names.length > shownMax ? ` and ${names.length - shownMax} more` : "";
+  return `${names.slice(0, shownMax).join(", ")}${more}`;
+}

@@ -1,0 +1,279 @@
+/** A governed cluster with permissions, jobs and stakes moves to a new contract on the same chain. */
+import { rm } from "node:fs/promises";
+import { createServer, request } from "node:http";
+import type { AddressInfo } from "node:net";
+import { join } from "node:path";
+import { buffer } from "node:stream/consumers";
+import { type Address, encodeFunctionData } from "viem";
+import { afterAll, beforeAll, expect, test, vi } from "vitest";
+import { membershipAbi } from "../../node/src/chain/abi/membership.abi.ts";
+import { main as governance } from "../../scripts/commands/governance/main.ts";
+import { main as job } from "../../scripts/commands/job/main.ts";
+import { main } from "../../scripts/commands/move/main.ts";
+import { type Etcd, openEtcd } from "../../scripts/commands/store/etcd.ts";
+import { main as workload } from "../../scripts/commands/workload.ts";
+import { developer } from "../../scripts/testbed/chain/deploymentBook.ts";
+import { setUp } from "../../scripts/testbed/chain/setup.ts";
+import { guestSocket } from "../../scripts/testbed/cluster/layout.ts";
+import { readRecord } from "../../scripts/testbed/cluster/record.ts";
+import { rpc } from "../support/anvil.ts";
+import { getJson } from "../support/clients.ts";
+import { useCluster } from "../support/cluster.ts";
+
+const shop = `${"5a".repeat(20)}/${"c0".repeat(32)}`;
+const passwords = { old: "the old password", next: "the new password" };
+const nextEnvironment: Record<string, string> = {};
+const oldCluster = useCluster({ nodeCount: 1, nodeEnvironment: { CHECKPOINT_MS: "200" } });
+const nextCluster = useCluster({
+  nodeCount: 1,
+  adaptNode: (_, command) => ({ ...command, env: { ...command.env, ...nextEnvironment } }),
+});
+let [oldUrl, nextUrl, nextContract] = ["", "", ""];
+let old: Etcd;
+let next: Etcd;
+
+beforeAll(async () => {
+  [oldUrl = "", nextUrl = ""] = [oldCluster.nodes[0]?.url, nextCluster.nodes[0]?.url];
+  // Each local cluster has a chain of its own. This gives the second node a new contract on the first chain.
+  const { socketDir = "" } = readRecord(nextCluster.layout.record) ?? {};
+  const agents = [{ name: "node1", endpoint: guestSocket(socketDir, "node1") }];
+  const { rpcUrl } = oldCluster;
+  await nextCluster.kill(0, "SIGKILL");
+  await rm(nextCluster.layout.nodeDir("node1"), { recursive: true });
+  ({ contract: nextContract } = await setUp({ rpcUrl, agents, contract: null, timeoutMs: 60_000 }));
+  Object.assign(nextEnvironment, { RPC_URLS: rpcUrl, CONTRACT_ADDRESS: nextContract });
+  await nextCluster.restart(0);
+  await nextCluster.waitUntilServing(120_000);
+  old = await openEtcd({ url: oldUrl, user: null, pin: null });
+  next = await openEtcd({ url: nextUrl, user: null, pin: null });
+});
+
+afterAll(() => {
+  for (const etcd of [old, next]) etcd?.close();
+  vi.unstubAllEnvs();
+});
+
+const local = () => ["--data-dir", oldCluster.layout.dataDir];
+const put = (etcd: Etcd, key: string, value: string, lease = "0") =>
+  etcd.ask("kv/put", { key: btoa(key), value: btoa(value), lease });
+
+async function move(...args: readonly string[]) {
+  const places = ["--from", oldUrl, "--to", nextUrl, "--rpc", oldCluster.rpcUrl];
+  const { exitCode, document } = await main([...places, ...args]);
+  return { exitCode, ...document };
+}
+
+async function vote(...args: readonly string[]): Promise<string> {
+  const { exitCode, document } = await governance([...args, ...local(), "--yes"]);
+  expect(exitCode).toBe(0);
+  return (document as { readonly id: string }).id;
+}
+
+async function pass(seconds: number): Promise<void> {
+  await rpc(oldCluster.rpcUrl, "evm_increaseTime", [seconds]);
+  await rpc(oldCluster.rpcUrl, "evm_mine");
+}
+
+/** The clients' keys with their values. */
+async function keysIn(etcd: Etcd): Promise<Readonly<Record<string, string>>> {
+  const all = { key: btoa("\0"), range_end: btoa("\0") };
+  const { kvs = [] } = (await etcd.ask("kv/range", all)) as {
+    kvs?: { key: string; value: string }[];
+  };
+  const pairs = kvs.map(({ key, value }) => [atob(key), atob(value)] as const);
+  return Object.fromEntries(pairs.filter(([key]) => !key.startsWith("dstack-cluster/")));
+}
+
+/** @returns root's access from then on */
+async function turnPermissionsOn(etcd: Etcd, url: string, password: string): Promise<Etcd> {
+  const user = { name: "root", password };
+  await etcd.ask("auth/user/add", user);
+  await etcd.ask("auth/user/grant", { user: "root", role: "root" });
+  await etcd.ask("auth/enable", {});
+  etcd.close();
+  return await openEtcd({ url, user, pin: null });
+}
+
+/**
+ * Runs a move through a proxy in front of the new cluster.
+ *
+ * @param afterWrite is called once the cluster has answered a write; false: the answer is lost
+ */
+async function moveWatched(afterWrite: () => Promise<boolean>, ...args: readonly string[]) {
+  const proxy = createServer(async (asked, answer) => {
+    const { method, headers, url = "" } = asked;
+    const body = await buffer(asked);
+    const isWrite =
+      method === "PUT" || /\/(add|grant|put)$/.test(url) || /request_(put|delete)/.test(`${body}`);
+    request(nextUrl + url, { method, headers }, async (response) => {
+      const bytes = await buffer(response);
+      if (isWrite && !(await afterWrite())) answer.destroy();
+      else answer.writeHead(response.statusCode ?? 502, response.headers).end(bytes);
+    }).end(body);
+  });
+  await new Promise<void>((resolve) => proxy.listen(0, "127.0.0.1", resolve));
+  try {
+    return await move("--to", `http://127.0.0.1:${(proxy.address() as AddressInfo).port}`, ...args);
+  } finally {
+    proxy.closeAllConnections();
+    proxy.close();
+  }
+}
+
+test("a move needs two clusters, and the chain of each", async () => {
+  await expect(main(["--from", oldUrl])).rejects.toThrow("expected --from and --to");
+  await expect(move("--to", oldUrl)).rejects.toThrow("expected the new cluster in --to");
+  await expect(move("--to-rpc", nextCluster.rpcUrl)).rejects.toThrow(
+    "expected its chain in --to-rpc",
+  );
+});
+
+test("nothing is copied while a reward is unpaid, or a proposal concerns the old contract", async () => {
+  await put(old, "shop/1", "open");
+  await governance(local());
+  await vote("stake", "200000");
+  const creator = [...local(), "--key", join(oldCluster.layout.dataDir, "creator.key")];
+  await job([...creator, "post", "--image", `alpine@sha256:${"ab".repeat(32)}`, "--reward", "1"]);
+  await vote("propose", "REPUTATION_FIRST=400");
+  const id = await vote("propose", "--call", oldCluster.deployment.contract, "acceptOwnership()");
+  await pass(2);
+  await vote("vote", id, "for");
+  await expect
+    .poll(() => getJson(`${oldUrl}/api/v1/governance/proposals`))
+    .toContainEqual(expect.objectContaining({ id, votes: expect.objectContaining({ voters: 1 }) }));
+
+  const unsettled = { jobs: ["c1"], proposals: [id] };
+  expect(await move()).toMatchObject({ exitCode: 1, state: "blocked", unsettled });
+  expect(await move("--despite-unsettled", "--dry-run")).toMatchObject({
+    exitCode: 0,
+    state: "ready",
+  });
+  expect(await keysIn(next)).toEqual({});
+
+  await workload([shop, "--role", "shop", ...local(), "--yes"]);
+  await pass(31);
+  await vote("carry", id, "--wait");
+  await job([...creator, "cancel", "c1"]);
+  await job([...creator, "settle", "c1"]);
+  await expect.poll(() => move("--dry-run")).toMatchObject({ exitCode: 0, state: "ready" });
+});
+
+test("keys that permissions protect go to no cluster without permissions", async () => {
+  await old.increment(7, null);
+  await fetch(`${oldUrl}/flags/dark`, {
+    method: "PUT",
+    body: '{"on": true}',
+    headers: { "content-type": "application/json" },
+  });
+  await old.ask("lease/grant", { ID: "7", TTL: "3600" });
+  await put(old, "lock", "held", "7");
+  await old.ask("auth/role/add", { name: "shop" });
+  const perm = { permType: "READWRITE", key: btoa("shop/"), range_end: btoa("shop0") };
+  await old.ask("auth/role/grant", { name: "shop", perm });
+  for (const name of ["anna", shop]) await old.ask("auth/user/add", { name, password: "secret" });
+  await old.ask("auth/user/grant", { user: "anna", role: "shop" });
+  old = await turnPermissionsOn(old, oldUrl, passwords.old);
+
+  await expect(move()).rejects.toThrow("--from-token, or its password in FROM_PASSWORD");
+  vi.stubEnv("FROM_PASSWORD", passwords.old);
+  expect(await move()).toMatchObject({
+    state: "blocked",
+    toDo: [expect.stringContaining("Turn permissions on")],
+  });
+  next = await turnPermissionsOn(next, nextUrl, passwords.next);
+  const { token } = await next.ask("auth/authenticate", { name: "root", password: passwords.next });
+  vi.stubEnv("TO_TOKEN", String(token));
+});
+
+test("a move goes on after an interruption at any write, and notices writes to the old cluster", async () => {
+  await put(old, "gone", "soon");
+  let interruptions = 0;
+  const interrupt = async () => {
+    interruptions += 1;
+    return false;
+  };
+  // A role, its permission, two users, one user's role, three lots of keys, and four of the five contracts to follow.
+  for (let run = 1; run <= 12; run += 1) await expect(moveWatched(interrupt)).rejects.toThrow();
+  expect(interruptions).toBe(12);
+
+  const writeMeanwhile = async () => {
+    await put(old, "shop/1", "closed");
+    await old.ask("kv/deleterange", { key: btoa("gone") });
+    return true;
+  };
+  expect(await moveWatched(writeMeanwhile)).toMatchObject({
+    exitCode: 1,
+    state: "changedDuringCopy",
+  });
+  expect(await move()).toMatchObject({
+    state: "blocked",
+    toDo: [expect.stringContaining("gone, shop/1")],
+  });
+  expect(await move("--overwrite")).toMatchObject({ state: "copied", keys: 3, users: 2, roles: 1 });
+  expect(await keysIn(next)).toEqual({ "shop/1": "closed" });
+});
+
+test("the new cluster has the counter, the flags, the users' rights and the stakes", async () => {
+  const { token } = await next.ask("auth/authenticate", { name: "root", password: passwords.next });
+  const get = async (path: string) =>
+    (await fetch(nextUrl + path, { headers: { authorization: `Bearer ${token}` } })).json();
+  expect(await get("/counter")).toMatchObject({ value: 7 });
+  expect(await get("/flags/dark")).toMatchObject({ on: true });
+  await expect
+    .poll(() => get(`/api/v1/governance/accounts/${developer}`))
+    .toMatchObject({ staked: `${200_000n * 10n ** 18n}` });
+  // The old contract gave it a role. Only the new contract may do so here.
+  await expect
+    .poll(() => old.ask("auth/user/get", { name: shop }))
+    .toMatchObject({ roles: ["shop"] });
+  expect(await next.ask("auth/user/get", { name: shop })).not.toHaveProperty("roles");
+
+  const user = { name: "anna", password: "" };
+  await expect(openEtcd({ url: nextUrl, user, pin: null })).rejects.toThrow(
+    "authentication failed",
+  );
+  await next.ask("auth/user/changepw", { ...user, password: "another" });
+  const anna = await openEtcd({ url: nextUrl, user: { ...user, password: "another" }, pin: null });
+  await put(anna, "shop/2", "new");
+  await expect(put(anna, "other", "new")).rejects.toThrow("permission denied");
+  anna.close();
+});
+
+test("a move is done once the new contract has the workloads, and belongs to the votes", async () => {
+  expect(await move()).toMatchObject({
+    exitCode: 1,
+    toDo: [
+      expect.stringContaining(`workload ${shop} --role shop`),
+      expect.stringContaining("acceptOwnership()"),
+    ],
+  });
+  const chain = ["--rpc", oldCluster.rpcUrl, "--unlocked", developer, "--yes"];
+  await workload([shop, "--role", "shop", "--contract", nextContract, ...chain]);
+  const { timelock } = ((await move()) as { governance?: { timelock: string } }).governance ?? {
+    timelock: "",
+  };
+  const data = encodeFunctionData({
+    abi: membershipAbi,
+    functionName: "transferOwnership",
+    args: [timelock as Address],
+  });
+  await rpc(oldCluster.rpcUrl, "eth_sendTransaction", [
+    { from: developer, to: nextContract, data },
+  ]);
+  const id = await vote("propose", "--call", nextContract, "acceptOwnership()");
+  await pass(2);
+  await vote("vote", id, "for");
+  await pass(31);
+  await vote("carry", id, "--wait");
+  expect(await move()).toMatchObject({ exitCode: 0, state: "copied", toDo: [] });
+});
+
+test("a finished move undoes nothing in the new cluster, and reports late writes to the old one", async () => {
+  await next.ask("kv/deleterange", { key: btoa("shop/1") });
+  await next.ask("auth/user/delete", { name: "anna" });
+  expect(await move("--overwrite")).toMatchObject({ exitCode: 0 });
+  await put(old, "late", "write");
+  expect(await move("--overwrite")).toMatchObject({ exitCode: 1, state: "changedAfterCopy" });
+  expect(await keysIn(next)).toEqual({ "shop/2": "new" });
+  expect(await next.ask("auth/user/list", {})).toMatchObject({ users: [shop, "root"] });
+});

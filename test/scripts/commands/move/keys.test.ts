@@ -1,0 +1,34 @@
+/** The keys of services in a move. test/cluster/move.test.ts has the whole command. */
+import { expect, test } from "vitest";
+import { bytesOf, startingWith } from "../../../../node/src/store/bytes.ts";
+import { copyKeys, nameOf, readCarried } from "../../../../scripts/commands/move/keys.ts";
+import { type Etcd, openEtcd } from "../../../../scripts/commands/store/etcd.ts";
+import { host, start } from "../../../node/http/wire.ts";
+import { loneStore } from "../../../support/loneStore.ts";
+
+async function storeWith(keys: readonly string[], guarded: readonly string[] = []): Promise<Etcd> {
+  const options = { rootPassword: null, guarded: guarded.map((key) => startingWith(bytesOf(key))) };
+  const { server } = await start({ store: loneStore(options) });
+  const etcd = await openEtcd({ url: `http://${host}:${server.port}`, user: null, pin: null });
+  for (const key of keys) await etcd.ask("kv/put", { key: btoa(key), value: btoa("1") });
+  return etcd;
+}
+
+test("a service's tables are copied, unless they are guarded or bound to the old contract", async () => {
+  const copied = ["jobs/1", "dstack-cluster/counter", "dstack-cluster/desks/rooms/a"];
+  const bound = [
+    "dstack-cluster/move",
+    "dstack-cluster/nonces/0x1",
+    "dstack-cluster/reputation/wallet",
+  ];
+  const bills = "dstack-cluster/desks/bills";
+  const old = await storeWith([...copied, ...bound, `${bills}/1`]);
+  const next = await storeWith(["stale"], [`${bills}/`]);
+
+  const [wanted, present] = [await readCarried(old), await readCarried(next)];
+  expect(await copyKeys(next, wanted.carried, present.carried)).toEqual([bills]);
+  const after = await readCarried(next);
+  expect(after.carried.map(nameOf)).toEqual(copied);
+  expect([...after.services]).toEqual([]);
+  for (const etcd of [old, next]) etcd.close();
+});
