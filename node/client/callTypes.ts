@@ -54,6 +54,13 @@ export type SentWith<Call> = unknown extends Call
     ? Part<"params", Params, object> & Part<"query", Texts<Query>, object> & Part<"body", Body>
     : never;
 
+/** A call without the fields that the client adds when it signs. A body that has no others may be left out. */
+export type Unsigned<Call> = Call extends { readonly body: infer Body }
+  ? Omit<Call, "body"> & { readonly body: Rest<Omit<Body, "by" | "nonce" | "signature">> }
+  : Call;
+
+type Rest<Body> = object extends Body ? Body | undefined : Body;
+
 /** @param Least the value that is sent when the argument is left out */
 type Part<Name extends string, Given, Least = undefined> = [Given] extends [undefined]
   ? unknown

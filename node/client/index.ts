@@ -3,6 +3,8 @@
  *
  * It calls any member that answers, and ensures that a command takes effect only once, however often it is sent.
  */
+
+import type { Domain } from "../src/services/typedCall.ts";
 import type {
   CallsOf,
   Declared,
@@ -10,6 +12,7 @@ import type {
   RoutesOf,
   RowOf,
   SentWith,
+  Unsigned,
   WatchedOf,
 } from "./callTypes.ts";
 import { createDiscovery } from "./discovery.ts";
@@ -17,6 +20,7 @@ import type { KeyCheck } from "./keys.ts";
 import { createMembers } from "./members.ts";
 import { sendSealed } from "./oblivious.ts";
 import { type Given, requestFor, type Terms } from "./request.ts";
+import { type Account, signing } from "./signed.ts";
 import { ask, type Connection } from "./tries.ts";
 import { type Change, watch } from "./watch.ts";
 
@@ -44,6 +48,12 @@ export type Cluster = {
    * it takes every route and answers `unknown`.
    */
   service<Of extends Declared>(): ServiceClient<Of>;
+  /**
+   * For routes that an address has to sign, such as those of jobs. Bodies get `by`, `nonce` and `signature` added.
+   *
+   * @param domain the cluster's chain and contract, as in `chain` of `GET /status`
+   */
+  signedBy<Of extends Declared>(account: Account, domain: Domain): SignedClient<Of>;
   /** Proves an entry of the log, once the members have signed for it. `client/verify` checks the proof. */
   receipt(index: number, terms?: Terms): Promise<string>;
   /** Proves what a key of the store holds, or that it holds nothing. */
@@ -64,6 +74,14 @@ export type ServiceClient<Of extends Declared> = {
     route: Route,
     ...given: Needed<SentWith<CallsOf<Of>[Route]> & Terms>
   ): AsyncGenerator<Change<RowOf<CallsOf<Of>[Route]>>, void, undefined>;
+};
+
+export type SignedClient<Of extends Declared> = {
+  /** @throws as `ServiceClient`'s; or the account's error */
+  call<Route extends RoutesOf<Of>>(
+    route: Route,
+    ...given: Needed<SentWith<Unsigned<CallsOf<Of>[Route]>> & Terms>
+  ): Promise<ResultOf<CallsOf<Of>[Route]>>;
 };
 
 /** The argument is optional if none of its fields is required. */
@@ -109,6 +127,10 @@ export function createClient(options: ClientOptions): Cluster {
     ask(connection, requestFor(route, given), given, (response) => response.text());
   return {
     service: <Of extends Declared>() => service as unknown as ServiceClient<Of>,
+    signedBy<Of extends Declared>(account: Account, domain: Domain) {
+      const call = signing(service.call, account, domain);
+      return { call } as unknown as SignedClient<Of>;
+    },
     receipt: (index, terms) =>
       text("GET /receipts/:index", { ...terms, params: { index: String(index) } }),
     proof: (key, terms) => text("GET /proof", { ...terms, query: { key } }),
@@ -122,4 +144,4 @@ async function resultIn(response: Response): Promise<unknown> {
 // biome-ignore lint/performance/noBarrelFile: the one entry of a package
 export { type Domain, type TypedCall, typedCall } from "../src/services/typedCall.ts";
 export { CallError, type Problem, RefusedError, UnansweredError } from "./errors.ts";
-export type { Change, KeyCheck };
+export type { Account, Change, KeyCheck };

@@ -1,6 +1,6 @@
 /** The cluster's job market for a worker. Calls have the worker's signature, and go one after another. */
 import { setTimeout as pause } from "node:timers/promises";
-import { createClient, RefusedError } from "../../../node/client/index.ts";
+import { type Account, createClient } from "../../../node/client/index.ts";
 import { isPassing, problemIn } from "../../../node/client/problem.ts";
 import { signUpload } from "../../../node/src/services/content/uploaders.ts";
 import { addressOf, type Signer, signCall } from "../../../node/src/services/signed.ts";
@@ -54,33 +54,16 @@ export async function openMarket({
   const { call } = client.service<never>() as unknown as {
     call(route: string, given: object): Promise<never>;
   };
-  let last = 0;
-  let speaking: Promise<unknown> = Promise.resolve();
-
-  function speak<Answer>(route: string, body: object = {}, params: Params = {}): Promise<Answer> {
-    const path = route.replace(/:(\w+)/g, (_, name: string) =>
-      encodeURIComponent(params[name] ?? ""),
-    );
-    const say = async () => {
-      last = Math.max(last + 1, Date.now());
-      const signed = signCall(signer, domain, { route: path, body, nonce: last });
-      return call(route, { params, body: signed }) as Promise<Answer>;
-    };
-    const next = speaking.then(say).catch((error: unknown) => {
-      // This machine's clock was ahead at some time.
-      if (!(error instanceof RefusedError) || error.code !== "nonce.used") throw error;
-      const { last: used } = error.problem;
-      last = Number(used);
-      return say();
-    });
-    speaking = next.catch(() => undefined);
-    return next;
-  }
+  const address = addressOf(signer);
+  const signTypedData: Account["signTypedData"] = async ({ message: { route, body, nonce } }) =>
+    signCall(signer, domain, { route, body: JSON.parse(body), nonce: Number(nonce) }).signature;
+  const signed = client.signedBy({ address, signTypedData }, domain);
 
   return {
-    address: addressOf(signer),
+    address,
     ...domain,
-    speak,
+    speak: (route, body = {}, params = {}) =>
+      signed.call(route as `POST /${string}`, { params, body }) as Promise<never>,
     ask: (route, given = {}) => call(route, given),
     proof: (key) => client.proof(key),
     signUpload: (cid) => signUpload(signer, domain, cid),
