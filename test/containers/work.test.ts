@@ -6,7 +6,11 @@ import { join } from "node:path";
 import { beforeAll, expect, onTestFinished, test } from "vitest";
 import { type Description, description } from "../../node/src/services/jobs/schema.ts";
 import type { Env } from "../../node/src/services/sealedEnv.ts";
-import { containerProgram, removeLeftContainers } from "../../scripts/commands/work/container.ts";
+import {
+  containerProgram,
+  removeLeftContainers,
+  requireDocker,
+} from "../../scripts/commands/work/container.ts";
 import { openFolders, removeLeftFolders } from "../../scripts/commands/work/folders.ts";
 import { docker } from "./project.ts";
 
@@ -55,6 +59,12 @@ test("a job reads its inputs, and writes its result", async () => {
   const { start, output } = await begin("wc -w < /inputs/text | tee /output/words");
   expect(await (await start()).ended).toEqual({ exitCode: 0, output: "4\n" });
   expect(await readFile(join(output, "words"), "utf8")).toBe("4\n");
+});
+
+test("this engine is accepted, and a job may run a program that it puts into /tmp", async () => {
+  await requireDocker();
+  const outcome = await outcomeOf("cp /bin/echo /tmp/own && /tmp/own ran");
+  expect(outcome).toEqual({ exitCode: 0, output: "ran\n" });
 });
 
 /** Attempts by their goal. All of them have to fail. */

@@ -137,7 +137,12 @@ function addPost(job: Command, decide: (task: Task) => void): void {
     .option("--module <file>", "of WebAssembly (WASI)")
     .option("--image <name@sha256:…>", "a container's; sha256:… is one that workers have")
     .option("--input <file>", "that it gets, by its CID in /inputs; more than once", listed, [])
-    .option("--command <text>", "an argument; repeatable (default: a module's CIDs)", listed, [])
+    .option(
+      "--command <text>",
+      "an argument, for the entrypoint if the image has one; repeatable (default: a module's CIDs)",
+      listed,
+      [],
+    )
     .option(
       "--env <name=value>",
       "a variable that nobody but its worker reads; a name alone: with its value here; more than once",

@@ -26,6 +26,8 @@ export type Shown = {
   /** CIDs. */
   readonly result: readonly string[];
   readonly lastError: string | null;
+  /** Workers that have failed at it, or fallen silent. They do not get it again. */
+  readonly failedBy?: readonly string[];
   readonly disputeReason: string | null;
   /** `book`: the contract that has its money; `closedIn`: the transaction that paid it out, or null. */
   readonly chain: { readonly book: string; readonly closedIn: string | null } | null;
@@ -91,10 +93,14 @@ export function textOf(job: Looked): string {
   return [id, ...columns(known), ...printed].join("\n");
 }
 
-function nextOf({ id, status, endsAt, chain }: Shown): string {
+function nextOf({ id, status, endsAt, chain, failedBy = [] }: Shown): string {
   // A creator can name a deadline that no calendar has.
   const until = endsAt > 8.64e12 ? "for ever" : `until ${new Date(endsAt * 1_000).toISOString()}`;
   switch (status) {
+    case "open": {
+      const other = failedBy.length === 0 ? "" : ` other than ${failedBy.join(", ")}`;
+      return `it waits for a worker${other}, and can be handed in ${until}`;
+    }
     case "submitted":
       return `look at the result ${until}; then silence pays`;
     case "disputed":

@@ -9,7 +9,7 @@ import type { Content } from "./content.ts";
 import { envOf } from "./env.ts";
 import { openFolders, ownerOf } from "./folders.ts";
 import type { Market } from "./market.ts";
-import { outputOf } from "./output.ts";
+import { outputOf, textWith } from "./output.ts";
 import type { Program, Running, Task } from "./program.ts";
 import { createResting, type Resting } from "./rest.ts";
 
@@ -87,10 +87,9 @@ async function carryOut(
     ending.signal.throwIfAborted();
     if (exitCode !== 0) throw new Error(`exit code ${exitCode}: ${output.trim().slice(-1_000)}`);
     const result: string[] = [];
-    for (const bytes of await outputOf(task.output)) {
-      result.push(await content.keep(bytes));
-    }
-    await tell("complete", { result, output, exitCode });
+    const written = await outputOf(task.output);
+    for (const { bytes } of written.files) result.push(await content.keep(bytes));
+    await tell("complete", { result, output: textWith(output, written, result), exitCode });
     say(`${id}: completed${result.length > 0 ? `, with ${result.join(", ")}` : ""}`);
     return "completed";
   } catch (error) {

@@ -10,6 +10,7 @@ import { writeFileSync } from "node:fs";
 import { join, posix } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { promisify } from "node:util";
+import { z } from "zod";
 import type { Env } from "../../../node/src/services/sealedEnv.ts";
 import { reasonOf } from "../../lib/failure.ts";
 import { spawned } from "./child.ts";
@@ -35,6 +36,39 @@ export function containerProgram(owner: string, lendsNetwork = false): Program {
       return startContainer(task, { image, volumes, label: labelOf(owner) });
     },
   };
+}
+
+const versionSchema = z.object({
+  Server: z.object({ Components: z.array(z.object({ Name: z.string() })) }),
+});
+const boundsSchema = z.object({ MemoryLimit: z.literal(true), PidsLimit: z.literal(true) });
+
+/**
+ * Other engines answer to `docker` too, Podman above all, and pass over options that they lack. So does Docker where
+ * the kernel lets it set no limits. Jobs come from strangers, so such engines are refused.
+ *
+ * @throws Error
+ */
+export async function requireDocker(): Promise<void> {
+  const ask = async (what: string): Promise<unknown> => {
+    try {
+      return JSON.parse(await docker([what, "--format", "{{json .}}"]));
+    } catch (error) {
+      throw new Error(`--docker: ${reasonOf(error)}`, { cause: error });
+    }
+  };
+  const components = versionSchema.safeParse(await ask("version")).data?.Server.Components ?? [];
+  if (!components.some(({ Name }) => Name === "Engine")) {
+    const found = components[0]?.Name ?? "another engine, such as Podman";
+    throw new Error(
+      `--docker: \`docker\` leads to ${found}: expected Docker, which is known to confine jobs; or use --wasm`,
+    );
+  }
+  if (!boundsSchema.safeParse(await ask("info")).success) {
+    throw new Error(
+      "--docker: this Docker cannot limit a job's memory and processes: expected cgroups that it may use; or use --wasm",
+    );
+  }
 }
 
 /** Removes containers of an earlier run of this worker: nobody waits for them. */
@@ -118,13 +152,17 @@ function user(): string {
   return uid === 0 ? "65534:65534" : `${uid}:${gid}`;
 }
 
-/** Mounts `/tmp`, and every other folder that it could write to except its output, in memory. */
+/**
+ * Mounts `/tmp`, and every other folder that it could write to except its output, in memory. Programs in `/tmp` may
+ * run: many unpack a library there and load it.
+ */
 function inMemory(volumes: readonly string[]): readonly string[] {
-  const folders = new Set(["/tmp", ...volumes.map((path) => posix.resolve("/", path))]);
-  for (const given of ["/inputs", "/output"]) folders.delete(given);
+  const folders = new Set(volumes.map((path) => posix.resolve("/", path)));
+  for (const given of ["/inputs", "/output", "/tmp"]) folders.delete(given);
   // The options are fields of CSV: a path may have commas and quotes.
   const field = (path: string) => `"destination=${path.replaceAll('"', '""')}"`;
-  return [...folders].flatMap((path) => ["--mount", `type=tmpfs,${field(path)}`]);
+  const others = [...folders].flatMap((path) => ["--mount", `type=tmpfs,${field(path)}`]);
+  return ["--tmpfs", "/tmp:exec,mode=1777", ...others];
 }
 
 function explained({ exitCode, output }: Ended, memoryMb: number): Ended {

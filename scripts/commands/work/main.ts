@@ -10,7 +10,7 @@ import { rpcUrlOf } from "../../testbed/cluster/node.ts";
 import { accountOf } from "../job/account.ts";
 import { localMembers } from "../job/open.ts";
 import { command, lent, type Parsed } from "./cli.ts";
-import { containerProgram, removeLeftContainers } from "./container.ts";
+import { containerProgram, removeLeftContainers, requireDocker } from "./container.ts";
 import { contentOf } from "./content.ts";
 import type { Policy } from "./device/policy.ts";
 import { settleEarnings } from "./earnings.ts";
@@ -26,6 +26,7 @@ export async function main(args: readonly string[]): Promise<Result> {
   const options = command().parse(args, { from: "user" }).opts<Parsed>();
   const { docker, wasm, dataDir, contract = null, contact = null, jobs = null } = options;
   if (!docker && !wasm) throw new UsageError("expected --docker, --wasm or both: what it runs");
+  if (docker) await requireDocker();
   const { agent, walletSecret } = options;
   const signer =
     agent === undefined ? await keyIn(options.key) : await memberAt(agent, walletSecret);

@@ -1,32 +1,87 @@
 /** Reads a job's files from `output/`. The program that wrote them may be hostile. */
 import { constants } from "node:fs";
-import { open, readdir } from "node:fs/promises";
+import { open, opendir } from "node:fs/promises";
 import { join } from "node:path";
+import { printable } from "../../../node/src/runtime/lib/printable.ts";
+import { outputBytesMax } from "./child.ts";
 
-export const outputMax = { files: 256, bytes: 64 * 1_048_576 } as const;
+/** `entries` counts folders and links as well as files. */
+export const outputMax = { files: 256, entries: 1_024, bytes: 64 * 1_048_576 } as const;
+
+export type Output = {
+  /** In the order of their paths, which are relative to the folder. */
+  readonly files: readonly { readonly path: string; readonly bytes: Uint8Array }[];
+  /** The number of links, pipes and the like, which are not handed in. */
+  readonly leftOut: number;
+};
 
 // Follows no link, and waits for no pipe.
 const flags = constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK;
+/** So the lines of all files fit into a job's text. */
+const pathLengthMax = 150;
 
 /**
- * Returns plain files only, in the order of their names. Call this once the job has ended.
+ * Reads the plain files, also those in folders. Call this once the job has ended.
  *
  * @throws Error if they are more than a job may hand in
  */
-export async function outputOf(folder: string): Promise<readonly Uint8Array[]> {
-  const entries = await readdir(folder, { withFileTypes: true });
-  const names = entries.filter((each) => each.isFile()).map(({ name }) => name);
-  if (names.length > outputMax.files) {
-    throw new Error(`output/ has ${names.length} files: expected at most ${outputMax.files}`);
+export async function outputOf(folder: string): Promise<Output> {
+  const { paths, leftOut } = await pathsIn(folder);
+  if (paths.length > outputMax.files) {
+    throw new Error(`output/ has ${paths.length} files: expected at most ${outputMax.files}`);
   }
-  const contents: Uint8Array[] = [];
+  const files = [];
   let bytesLeft = outputMax.bytes;
-  for (const name of names.sort()) {
-    const bytes = await plainFile(join(folder, name), bytesLeft);
+  for (const path of paths.sort()) {
+    const bytes = await plainFile(join(folder, path), bytesLeft);
     bytesLeft -= bytes.length;
-    contents.push(bytes);
+    files.push({ path, bytes });
   }
-  return contents;
+  return { files, leftOut };
+}
+
+/**
+ * The job's text for its creator. A result is only a list of CIDs, so the text ends with the path of each if there are
+ * several, and says what was left out.
+ *
+ * @param cids those of the files, in their order
+ */
+export function textWith(
+  printed: string,
+  { files, leftOut }: Output,
+  cids: readonly string[],
+): string {
+  const named = files.map(
+    ({ path }, at) => `${cids[at]}  ${printable(path).slice(-pathLengthMax)}\n`,
+  );
+  const lines = [
+    ...(files.length > 1 ? ["The worker handed in these files of /output:\n", ...named] : []),
+    ...(leftOut > 0
+      ? [`The worker left out what is no plain file, such as links: ${leftOut}\n`]
+      : []),
+  ];
+  if (lines.length === 0) return printed;
+  return `${printed}\n${lines.join("")}`.slice(-outputBytesMax);
+}
+
+async function pathsIn(root: string): Promise<{ paths: string[]; leftOut: number }> {
+  const paths: string[] = [];
+  const folders = [""];
+  let leftOut = 0;
+  // The list grows during the loop.
+  for (const folder of folders) {
+    for await (const entry of await opendir(join(root, folder))) {
+      if (entry.isFile()) paths.push(join(folder, entry.name));
+      else if (entry.isDirectory()) folders.push(join(folder, entry.name));
+      else leftOut += 1;
+      if (paths.length + folders.length - 1 + leftOut > outputMax.entries) {
+        throw new Error(
+          `output/ has too many entries: expected at most ${outputMax.entries}, of which ${outputMax.files} files`,
+        );
+      }
+    }
+  }
+  return { paths, leftOut };
 }
 
 async function plainFile(path: string, bytesMax: number): Promise<Uint8Array> {

@@ -4,10 +4,17 @@
  * The module's files are in memory: none of its calls reaches the file system. The files that it leaves in /output are
  * written to disk once it has ended.
  */
-import { readdir, readFile, writeFile } from "node:fs/promises";
-import { join } from "node:path";
+import { mkdir, readdir, readFile, writeFile } from "node:fs/promises";
+import { dirname, join } from "node:path";
 import { Worker } from "node:worker_threads";
-import { ConsoleStdout, File, OpenFile, PreopenDirectory, WASI } from "@bjorn3/browser_wasi_shim";
+import {
+  ConsoleStdout,
+  Directory,
+  File,
+  OpenFile,
+  PreopenDirectory,
+  WASI,
+} from "@bjorn3/browser_wasi_shim";
 
 const [folder = "", outputFolder = "", worker = ""] = process.argv.slice(2);
 // Without its worker, nobody would bound this process. A running module blocks this thread, so another one looks.
@@ -37,7 +44,16 @@ const module = await WebAssembly.compile(await readFile(join(folder, "module.was
 process.exitCode = wasi.start(await WebAssembly.instantiate(module, imports));
 
 // Checked before any file is written: a module can give one file a million names.
-const results = [...output].filter(([, entry]) => entry instanceof File);
+const entries = [...output];
+// The list grows during the loop. A module can link a folder into itself, so the loop has a bound.
+for (const [path, entry] of entries) {
+  if (!(entry instanceof Directory)) continue;
+  for (const [name, child] of entry.contents) entries.push([join(path, name), child]);
+  if (entries.length > outputMax.entries) {
+    throw new Error(`/output has too many entries: expected at most ${outputMax.entries}`);
+  }
+}
+const results = entries.filter(([, entry]) => entry instanceof File);
 const byteCount = results.reduce((sum, [, { data }]) => sum + data.length, 0);
 if (results.length > outputMax.files || byteCount > outputMax.bytes) {
   const most = `${outputMax.files} files and ${outputMax.bytes} bytes`;
@@ -45,4 +61,7 @@ if (results.length > outputMax.files || byteCount > outputMax.bytes) {
     `/output has ${results.length} files, ${byteCount} bytes: expected at most ${most}`,
   );
 }
-for (const [name, { data }] of results) await writeFile(join(outputFolder, name), data);
+for (const [path, { data }] of results) {
+  await mkdir(dirname(join(outputFolder, path)), { recursive: true });
+  await writeFile(join(outputFolder, path), data);
+}

@@ -62,6 +62,12 @@ test("a creator is told who has the job, what it printed, and until when to look
   ]);
 });
 
+test("an open job says which workers it no longer waits for", async () => {
+  const open = { ...shown, status: "open", failedBy: ["0xa"] };
+  const text = textOf(await look(marketWith(open, null, own), { id: "c1" }));
+  expect(text).toContain("open: it waits for a worker other than 0xa, and can be handed in until");
+});
+
 test("what is missing of the reward is said to be the fee", async () => {
   const text = textOf(await look(marketWith(shown, null, own, chainWith(150)), { id: "c1" }));
   expect(text).toMatch(/^reward +0\.5, after a fee of 1\.5 % that votes have set$/m);

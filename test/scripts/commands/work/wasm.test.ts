@@ -28,6 +28,16 @@ const modules = {
   // (memory (export "memory") 1)
   evaluates:
     "AGFzbQEAAAABBAFgAAACGwELY29uc3RydWN0b3ILY29uc3RydWN0b3IAAAUDAQABBxMCBl9zdGFydAAABm1lbW9yeQIA",
+  // (import "wasi_snapshot_preview1" "path_create_directory" (func $mkdir (param i32 i32 i32) (result i32)))
+  // (import "wasi_snapshot_preview1" "path_open"
+  //   (func $open (param i32 i32 i32 i32 i32 i64 i64 i32 i32) (result i32)))
+  // (memory (export "memory") 1) (data (i32.const 0) "d/f")
+  // (func (export "_start")
+  //   (drop (call $mkdir (i32.const 4) (i32.const 0) (i32.const 1)))
+  //   (drop (call $open (i32.const 4) (i32.const 0) (i32.const 0) (i32.const 3) (i32.const 1)
+  //     (i64.const 0) (i64.const 0) (i32.const 0) (i32.const 8))))
+  makesFolder:
+    "AGFzbQEAAAABGANgA39/fwF/YAl/f39/f35+f38Bf2AAAAJTAhZ3YXNpX3NuYXBzaG90X3ByZXZpZXcxFXBhdGhfY3JlYXRlX2RpcmVjdG9yeQAAFndhc2lfc25hcHNob3RfcHJldmlldzEJcGF0aF9vcGVuAAEDAgECBQMBAAEHEwIGbWVtb3J5AgAGX3N0YXJ0AAIKIgEgAEEEQQBBARAAGkEEQQBBAEEDQQFCAEIAQQBBCBABGgsLCQEAQQALA2QvZg==",
   printsVariables,
 };
 
@@ -56,6 +66,12 @@ test("a module reads its inputs, and writes its result", async () => {
   const { output, running } = await begin(["text"]);
   expect(await running.ended).toEqual({ exitCode: 0, output: "4" });
   expect(await readFile(join(output, "words"), "utf8")).toBe("4");
+});
+
+test("files that it writes into folders are a part of its result", async () => {
+  const { output, running } = await beginOwn("makesFolder");
+  expect(await running.ended).toEqual({ exitCode: 0, output: "" });
+  expect(await readdir(output, { recursive: true })).toEqual(["d", "d/f"]);
 });
 
 test("it comes to nothing else on this machine", async () => {
