@@ -11,6 +11,7 @@ import { memberWord } from "../../node/src/framework/memberWord.ts";
 import { wordOnKey } from "../../node/src/services/sealedEnv.ts";
 import { sortedJson } from "../../node/src/services/typedCall.ts";
 import { walletOf } from "../../node/src/tee/own/wallet.ts";
+import { main as doctor } from "../../scripts/commands/doctor/main.ts";
 import { accountOf, endow } from "../../scripts/commands/job/account.ts";
 import { bookEvents, fund } from "../../scripts/commands/job/book.ts";
 import { callOff } from "../../scripts/commands/job/cancel.ts";
@@ -38,6 +39,14 @@ const capabilities = { cpu: 16, memoryMb: 16_384, docker: false, wasm: true, net
 /** Seconds until deadlines: one that passes here, and one that does not. */
 const [soon, late] = [200, 3_600];
 const cluster = useCluster();
+
+test("the doctor finds the local cluster well", async () => {
+  const checks = ["local cluster", "contract", ...[1, 2, 3].map((at) => `node${at}: clients`)];
+  const look = async () => (await doctor(["--data-dir", cluster.layout.dataDir])).document;
+  await expect
+    .poll(look, patience)
+    .toMatchObject(checks.map((check) => ({ check, result: "well" })));
+});
 
 test("a member can be a worker, by its own wallet, and its attestation vouches for it", async () => {
   const { socketDir } = readRecord(cluster.layout.record) ?? { socketDir: "" };

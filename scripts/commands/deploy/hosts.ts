@@ -14,6 +14,10 @@ type Deployed = Pick<Deployment, "chainId" | "kms" | "values"> & { readonly cont
 /** `phala`'s name for its KMS on each chain. */
 const phalaKms: Readonly<Record<number, string>> = { 1: "ethereum", 8453: "base" };
 
+export function hasPhalaKms(chainId: number): boolean {
+  return chainId in phalaKms;
+}
+
 /** The files' names and contents. @param appCompose its text */
 export function hostFiles(
   deployment: Deployed,
@@ -69,7 +73,7 @@ function phalaScript(deployment: Deployed, chain: string): string {
 # Starts a member's CVM on Phala Cloud: sh phala.sh node1
 # Needs phala 1.2.0 or newer: older ones can deploy neither without their own script nor by a KMS contract.
 # Then have the contract allow the compose_hash and device_id that it prints last, and start it again:
-#   npx dstack-cluster deploy --compose-hash 0x… --device 0x… …
+#   npx dstack-cluster deploy --compose-hash 0x… --device 0x… …   # waits some 20 minutes, until that is final
 #   phala cvms restart node1
 ${memberCheck(deployment)}
 version="$(phala --version)"
@@ -78,7 +82,11 @@ case "\${version#v}" in
 esac
 phala deploy --name "$1" --custom-app-id ${deployment.contract} \\
   --kms ${chain} --kms-contract ${deployment.kms} -c docker-compose.yaml -e "$1.env" \\
-  --no-pre-launch-script --no-dev-os --no-public-sysinfo --secure-time
+  --no-pre-launch-script --no-dev-os --no-public-sysinfo --secure-time || {
+  echo "If the KMS does not know the app: it sees a change some 20 minutes after it was mined." >&2
+  echo "npx dstack-cluster doctor --wait ends once it does. Then run this again." >&2
+  exit 1
+}
 exec phala api "/cvms/$1/is-allowed" -X POST -d '{}'
 `;
 }

@@ -12,6 +12,7 @@ import * as PublicKey from "ox/PublicKey";
 import { type Endpoint, RpcRefusal } from "../../../node/src/chain/endpoints/rpc.ts";
 import { lacksFunction, viemAt } from "../../lib/viem.ts";
 import type { Address as AddressText, Bytes32 } from "./deployment.ts";
+import type { BlockTag } from "./membership.ts";
 
 const abi = Abi.from([
   "function kmsInfo() view returns (bytes k256Pubkey, bytes caPubkey, bytes quote, bytes eventlog)",
@@ -27,9 +28,13 @@ export type KmsReader = {
   allowsOsImage(osImageHash: Bytes32): Promise<boolean>;
 };
 
-export function kmsReader(rpc: Endpoint, kms: AddressText): KmsReader {
+export function kmsReader(
+  rpc: Endpoint,
+  kms: AddressText,
+  blockTag: BlockTag = "latest",
+): KmsReader {
   const { readContract } = viemAt(rpc);
-  const contract = { address: kms, abi };
+  const contract = { address: kms, abi, blockTag };
   const refuse = (error: unknown): never => {
     if (!lacksFunction(error)) throw error;
     const why = error instanceof RpcRefusal ? error.message : "no such contract answers there";

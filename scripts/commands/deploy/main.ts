@@ -15,7 +15,9 @@ import { confirm } from "./confirm.ts";
 import { locate } from "./contracts.ts";
 import { type Address, fileNames, writeDeployment } from "./deployment.ts";
 import { writeFiles } from "./files.ts";
+import { type App, appOf, awaitFinality, kmsViewOf } from "./finality.ts";
 import { costMaxOf, gasFor, requireBearable } from "./gas.ts";
+import { hasPhalaKms } from "./hosts.ts";
 import { planOf } from "./plan.ts";
 import { readChain } from "./readChain.ts";
 import { rehearse } from "./rehearse.ts";
@@ -112,17 +114,34 @@ async function deploy(options: DeployOptions): Promise<Result> {
 
   // Written before anything is sent: after an interruption, this file leads back to the contract.
   await noteDown(dir, settled);
+  const app = appOf(deployment, contract, composeHashes);
+  // The blocks of a development chain become final only if somebody mines more.
+  const waits = options.wait ?? (hasPhalaKms(deployment.chainId) && options.unlocked === undefined);
+  const viewBefore = waits ? await kmsViewOf(rpc, app, "latest") : null;
   const left = [...(await carryOut(rpc, others, { signer, tell: say })), ...forVotes];
   const isThere = isDeployed || signer !== null;
   // It is created once: even if an endpoint does not show it one day, it must not be created again.
   if (isThere) await writeDeployment(dir, { ...deployment, creation: undefined });
+  const isFinal = !waits || (await becomesFinal(rpc, app, viewBefore));
   const { membership } = await readChain(rpc, wanted, { isDeployed: isThere, owner });
   const after = { ...voter, dir, deployment, unknown, membership };
   return {
-    exitCode: left.length === 0 ? ending : exitCodes.notDone,
+    exitCode: left.length === 0 && isFinal ? ending : exitCodes.notDone,
     document: { ...plan, left: stepsOf(left, price), members: membersOf(after) },
     text: [nextText(after), ...later, ...proposal].join("\n"),
   };
+}
+
+/** Waits for what this run has changed, and for earlier changes if the endpoint shows that they are not final. */
+async function becomesFinal(rpc: Endpoint, app: App, viewBefore: string | null): Promise<boolean> {
+  const view = await kmsViewOf(rpc, app, "latest");
+  const isSettled =
+    view === viewBefore && view === (await kmsViewOf(rpc, app, "finalized").catch(() => view));
+  if (isSettled) return true;
+  say("All is sent. Ctrl-C does no harm now, and --no-wait skips what follows.");
+  const problem = await awaitFinality(rpc, app, { tell: say });
+  if (problem !== null) complain(`error: ${problem}; \`doctor --wait\` waits on`);
+  return problem === null;
 }
 
 /** @returns the founder's way to sign; null: not known */

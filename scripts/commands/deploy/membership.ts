@@ -33,6 +33,8 @@ export type Questions = {
   readonly wallets: readonly Address[];
 };
 
+export type BlockTag = "latest" | "finalized";
+
 /** The contract's function for each list. */
 const lists = {
   composeHashes: "allowedComposeHashes",
@@ -78,9 +80,10 @@ export async function readLists(
   rpc: Endpoint,
   contract: Address,
   questions: Pick<Questions, keyof typeof lists>,
+  blockTag: BlockTag = "latest",
 ): Promise<Lists> {
   const { readContract } = viemAt(rpc);
-  const at = { address: contract, abi: membershipAbi };
+  const at = { address: contract, abi: membershipAbi, blockTag };
   const allowed = async (list: keyof typeof lists) => {
     const answers = await Promise.all(
       questions[list].map((entry) =>

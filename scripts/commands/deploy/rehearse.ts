@@ -53,6 +53,7 @@ export async function rehearse(
       rpc: chain.url,
       unlocked: operator as Address,
       yes: true,
+      wait: false,
       ledger: false,
       trezor: false,
       calldata: false,

@@ -1,33 +1,46 @@
 /** The options of `doctor`. */
 
 import type { Command } from "commander";
-import { folder } from "../../lib/arguments.ts";
-import { newCommand } from "../../lib/command.ts";
+import { dataDirOption, folder } from "../../lib/arguments.ts";
+import { newCommand, UsageError } from "../../lib/command.ts";
 import { wholeNumber } from "../../lib/wholeNumber.ts";
 
 export type DoctorOptions = {
   readonly dir: string;
+  readonly dataDir: string;
+  /** The option that says which cluster is meant; null: none does. */
+  readonly named: "dir" | "dataDir" | null;
+  /** Whether to wait until changes on the chain are final. */
+  readonly wait: boolean;
   /** Seconds. */
   readonly timeout: number;
 };
 
 /** @throws UsageError; HelpWanted for `--help` */
 export function parseDoctorOptions(args: readonly string[]): DoctorOptions {
-  return command().parse(args, { from: "user" }).opts<DoctorOptions>();
+  const doctor = command().parse(args, { from: "user" });
+  const given = (["dir", "dataDir"] as const).filter(
+    (name) => doctor.getOptionValueSource(name) === "cli",
+  );
+  if (given.length > 1) throw new UsageError("--dir and --data-dir: expected one of them");
+  return { ...doctor.opts<DoctorOptions>(), named: given[0] ?? null };
 }
 
 export function command(): Command {
   return newCommand({
     name: "doctor",
     description:
-      "Looks at all that a cluster on dstack depends on, a line for each, with a remedy where something is ill. " +
-      "With a node's environment, as inside a CVM, it asks the guest agent too.",
+      "Looks at all that a cluster depends on, a line for each, with a remedy where something is ill. " +
+      "With a node's environment, as inside a CVM, it asks the guest agent and the container engine too.",
     examples: [
-      ["doctor", "at the cluster that `deploy` keeps in deployment/"],
+      ["doctor", "at the cluster that `deploy` keeps in deployment/, or else at the local one"],
+      ["doctor --wait", "once Phala Cloud's KMS sees the last change"],
       ["doctor --json", "for programs"],
     ],
     ends: ["nothing is ill", "something is"],
   })
     .option("--dir <folder>", "of the deployment", folder, "deployment")
+    .addOption(dataDirOption("of the local cluster; DATABASE_URL names its database"))
+    .option("--wait", "first waits until changes on the chain are final: some 20 minutes", false)
     .option("--timeout <seconds>", "for each answer", (text) => wholeNumber(text, 1, 600), 10);
 }

@@ -1,6 +1,8 @@
-/** Checks what a node needs besides the chain: collateral for quotes, and a CVM's guest agent. */
+/** Checks what a node needs besides the chain: collateral for quotes, a CVM's guest agent, and a container engine. */
 import type { Config } from "../../../node/src/config/config.ts";
+import { findWorkloadHost } from "../../../node/src/services/deployments/member/findWorkloadHost.ts";
 import { guestAgent } from "../../../node/src/tee/own/agent.ts";
+import { reasonOf } from "../../lib/failure.ts";
 import { get } from "../../lib/get.ts";
 import type { Address } from "../deploy/deployment.ts";
 import { type Diagnosis, doubtful, ill, well } from "./diagnosis.ts";
@@ -19,6 +21,21 @@ export async function lookAtPccs(
   if (status === 200) return [well("PCCS", `${url} serves collateral`)];
   const remedy = "name another in PCCS_URL; what nodes have counts on for COLLATERAL_GRACE_MS";
   return [doubtful("PCCS", `${url} answers ${status}`, remedy)];
+}
+
+/** Asks the engine as a node does before it runs deployments. Nothing is created. */
+export async function lookAtEngine(socket: string): Promise<readonly Diagnosis[]> {
+  const check = "container engine";
+  try {
+    const { capacity } = await findWorkloadHost(socket, {
+      endpoint: "http://127.0.0.1",
+      folder: "/",
+    });
+    return [well(check, `${socket} offers ${capacity.cpu} processors and ${capacity.memoryMb} MB`)];
+  } catch (error) {
+    const remedy = "expected Docker at DOCKER_SOCKET, and a user who may open that socket";
+    return [ill(check, reasonOf(error), remedy)];
+  }
 }
 
 export async function lookAtAgent(

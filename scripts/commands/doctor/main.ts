@@ -1,36 +1,72 @@
-/** Checks all that a cluster on dstack depends on, and says what is ill and how to mend it. */
+/** Checks all that a cluster depends on, and says what is ill and how to mend it. */
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { type Endpoint, rpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { readDatabase, withPassword } from "../../../node/src/config/values.ts";
 import { exitCodes, type Result } from "../../lib/command.ts";
+import { reasonOf } from "../../lib/failure.ts";
+import { complain } from "../../lib/terminal.ts";
+import type { Layout } from "../../testbed/cluster/layout.ts";
 import { type Address, type Bytes32, fileNames } from "../deploy/deployment.ts";
+import { appOf, awaitFinality } from "../deploy/finality.ts";
+import { hasPhalaKms } from "../deploy/hosts.ts";
 import { composeHashOf } from "../release/composeHash.ts";
 import { lookAtChain } from "./chain.ts";
 import { type DoctorOptions, parseDoctorOptions } from "./cli.ts";
 import { lookAtContract } from "./contract.ts";
-import { type Diagnosis, diagnosesText, orIll } from "./diagnosis.ts";
-import { lookAtAgent, lookAtPccs } from "./machine.ts";
+import { lookAtDatabase } from "./database.ts";
+import { type Diagnosis, diagnosesText, ill, orIll } from "./diagnosis.ts";
+import { lookAtFinality } from "./finality.ts";
+import { lookAtLocal } from "./local.ts";
+import { lookAtAgent, lookAtEngine, lookAtPccs } from "./machine.ts";
 import { lookAtMembers } from "./members.ts";
-import { findTarget, type Target } from "./target.ts";
+import { findTarget, type OnDstack } from "./target.ts";
 
 export async function main(args: readonly string[]): Promise<Result> {
   const options = parseDoctorOptions(args);
-  const diagnoses = await examine(await findTarget(options.dir, process.env), options);
+  const target = await findTarget(options, process.env);
+  const diagnoses = await ("local" in target
+    ? examineLocal(target.local, options)
+    : examine(target, options));
   const isIll = diagnoses.some(({ result }) => result === "ill");
   const exitCode = isIll ? exitCodes.notDone : exitCodes.done;
   return { exitCode, document: diagnoses, text: diagnosesText(diagnoses) };
 }
 
-async function examine(
-  { config, deployment }: Target,
-  { dir, timeout }: DoctorOptions,
+/** `start` passes its variables on to the nodes, and does not note them. So the database is that of this shell. */
+async function examineLocal(
+  layout: Layout,
+  { timeout }: DoctorOptions,
 ): Promise<readonly Diagnosis[]> {
-  const { rpcUrls, rpcQuorum, anchorEveryMs, dstackEndpoint } = config;
+  const timeoutMs = timeout * 1_000;
+  const diagnoses = await lookAtLocal(layout, timeoutMs);
+  const { DATABASE_URL = "", DATABASE_PASSWORD } = process.env;
+  if (DATABASE_URL === "") return diagnoses;
+  if (readDatabase(DATABASE_URL) === undefined) {
+    const remedy = "expected postgres://user:password@host/database";
+    return [...diagnoses, ill("database", "DATABASE_URL cannot be read", remedy)];
+  }
+  const url = withPassword(DATABASE_URL, DATABASE_PASSWORD || undefined) ?? DATABASE_URL;
+  return [...diagnoses, ...(await lookAtDatabase(url, { timeoutMs, isBesideNodes: true }))];
+}
+
+async function examine(
+  { config, deployment }: OnDstack,
+  { dir, timeout, wait }: DoctorOptions,
+): Promise<readonly Diagnosis[]> {
+  const { rpcUrls, rpcQuorum, anchorEveryMs, dstackEndpoint, databaseUrl, dockerSocket } = config;
   const timeoutMs = timeout * 1_000;
   const contract = config.contractAddress as Address;
   const endpoints = rpcUrls.map((url, at) => rpcEndpoint(url, at, timeoutMs));
   const composeHash = deployment === null ? null : await composeHashIn(dir);
   const rpc = await firstThatAnswers(endpoints);
+  const isInCvm = deployment === null;
+  const app = deployment && appOf(deployment, contract, composeHash === null ? [] : [composeHash]);
+  const needsFinality = wait || (!isInCvm && hasPhalaKms(deployment.chainId));
+  if (wait && app !== null) {
+    const problem = await awaitFinality(rpc, app, { tell: complain }).catch(reasonOf);
+    if (problem !== null) complain(`warning: ${problem}`);
+  }
   const looks = [
     lookAtChain(endpoints, rpcQuorum),
     orIll(
@@ -38,9 +74,15 @@ async function examine(
       "contract",
       "is it on this chain, and does the endpoint answer?",
     ),
-    ...(deployment === null
+    ...(app !== null && needsFinality ? [lookAtFinality(rpc, app)] : []),
+    ...(isInCvm
       ? [orIll(lookAtAgent(dstackEndpoint, contract), "guest agent", "mount dstack's socket")]
       : []),
+    // From elsewhere the socket's path would mean this machine's engine.
+    ...(isInCvm && dockerSocket !== null ? [lookAtEngine(dockerSocket)] : []),
+    ...(databaseUrl === null
+      ? []
+      : [lookAtDatabase(databaseUrl, { timeoutMs, isBesideNodes: isInCvm })]),
     orIll(lookAtPccs(config, timeoutMs), "PCCS", "is PCCS_URL right, and the network open?"),
     orIll(
       lookAtMembers(rpc, { contract, names: deployment?.members ?? {}, anchorEveryMs, timeoutMs }),

@@ -71,6 +71,7 @@ const statusSchema = z.object({
 export async function lookAtClients(
   { name, member }: { readonly name: string; readonly member: Pick<MemberRecord, "endpoint"> },
   timeoutMs: number,
+  ifUnreachable = unreachable,
 ): Promise<Diagnosis> {
   const { endpoint } = member;
   const check = `${name}: clients`;
@@ -78,7 +79,7 @@ export async function lookAtClients(
   const health = await line.ask(z.unknown(), "/health");
   if (health.kind === "answer") return well(check, `${endpoint} serves`);
   const status = await line.ask(statusSchema, "/status");
-  if (status.kind === "none") return ill(check, `${endpoint}${health.reason}`, unreachable);
+  if (status.kind === "none") return ill(check, `${endpoint}${health.reason}`, ifUnreachable);
   const { waitingFor = "", attestation = "" } = status.value;
   const others = [
     ...(health.reason.includes(waitingFor) ? [] : [`it waits for ${waitingFor}`]),

@@ -49,7 +49,7 @@ async function callsOf(
   for (const tool of ["vmm-cli.py", "phala"]) {
     const path = join(folder, tool);
     const version = `[ "$1" != --version ] || { echo ${phala}; exit; }`;
-    await writeFile(path, `#!/bin/sh\n${version}\necho "$(basename "$0")" "$@"\n`);
+    await writeFile(path, `#!/bin/sh\n${version}\necho "$(basename "$0")" "$@"\nexit $STATUS\n`);
     await chmod(path, 0o700);
   }
   const { PATH } = process.env;
@@ -133,6 +133,11 @@ test.each(["a#b", "a b", "a\\", "a'b", '#"'])(
 test.each(["v1.1.18+d27a321", "1.1.22", "0.9.0"])("phala %s is too old", async (phala) => {
   const asked = callsOf(await written(8_453), "phala.sh", { phala });
   await expect(asked).rejects.toThrow(/expected 1.2.0 or newer/);
+});
+
+test("if Phala Cloud refuses the app, the script names the wait for finality", async () => {
+  const refused = callsOf(await written(8_453), "phala.sh", { STATUS: "1" });
+  await expect(refused).rejects.toThrow(/some 20 minutes after it was mined.*doctor --wait/s);
 });
 
 test("Phala Cloud gets the compose file where it has a KMS, and says which hash it made of it", async () => {

@@ -1,0 +1,108 @@
+/**
+ * Phala Cloud's KMS follows a change on the chain only once its block is final, some 20 minutes after it was mined. A
+ * CVM that starts earlier gets no keys, as if contract, hash or device were wrong.
+ *
+ * Whether a change is under way follows from the chain alone, whoever has sent it: what the KMS reads is compared at
+ * the newest block and at the final one.
+ */
+import { setTimeout as pause } from "node:timers/promises";
+import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { reasonOf } from "../../lib/failure.ts";
+import { nullIfLacking, viemAt } from "../../lib/viem.ts";
+import { lengthText } from "../governance/ask.ts";
+import { union } from "./chooseDeployment.ts";
+import type { Address, Bytes32, Deployment } from "./deployment.ts";
+import { kmsReader } from "./kms.ts";
+import { type BlockTag, readLists } from "./membership.ts";
+
+/** An app, and the entries of its lists that matter. */
+export type App = Pick<Deployment, "kms" | "devices" | "osImages"> & {
+  readonly contract: Address;
+  readonly composeHashes: readonly Bytes32[];
+};
+
+export type Finality = {
+  /** "unknown": the endpoint has forgotten the state of the final block, as many do. */
+  readonly state: "final" | "pending" | "unknown";
+  /** How far the final block is behind the newest. A change takes about this long. */
+  readonly lagSeconds: number;
+};
+
+export type Waiting = {
+  readonly tell: (text: string) => void;
+  readonly timeoutMs?: number;
+};
+
+/** At most a block of Ethereum. */
+const pollMs = { first: 250, most: 12_000 } as const;
+/** More than twice the usual time. */
+const timeoutMsDefault = 45 * 60_000;
+
+/** @param more hashes that the deployment has not noted yet */
+export function appOf(deployment: Deployment, contract: Address, more: readonly Bytes32[]): App {
+  return { ...deployment, contract, composeHashes: union(deployment.composeHashes, more) };
+}
+
+/** What the KMS reads about the app, as a text to compare; null: the contract does not exist at that block. */
+export async function kmsViewOf(rpc: Endpoint, app: App, at: BlockTag): Promise<string | null> {
+  const { kms, contract, devices } = app;
+  const questions = { ...app, devices: devices === "any" ? [] : devices };
+  const lists = await readLists(rpc, contract, questions, at).catch(nullIfLacking);
+  if (lists === null) return null;
+  return JSON.stringify([lists, await kmsReader(rpc, kms, at).isRegistered(contract)]);
+}
+
+/** @throws ChainError, RpcRefusal, for instance if the endpoint names no final block */
+export async function readFinality(rpc: Endpoint, app: App): Promise<Finality> {
+  const final = await viemAt(rpc).getBlock({ blockTag: "finalized" });
+  const newest = await viemAt(rpc).getBlock();
+  const lagSeconds = Math.max(0, Number(newest.timestamp - final.timestamp));
+  const wanted = await kmsViewOf(rpc, app, "latest");
+  const state = await kmsViewOf(rpc, app, "finalized").then(
+    (view) => (view === wanted ? "final" : "pending"),
+    () => "unknown" as const,
+  );
+  return { state, lagSeconds };
+}
+
+/**
+ * Waits until the KMS sees the app as it is now, and tells how long that will take. The endpoint may fail meanwhile.
+ *
+ * @returns null once it does; else why the wait was given up
+ */
+export async function awaitFinality(
+  rpc: Endpoint,
+  app: App,
+  { tell, timeoutMs = timeoutMsDefault }: Waiting,
+): Promise<string | null> {
+  const startMs = performance.now();
+  const wanted = await kmsViewOf(rpc, app, "latest");
+  const target = await viemAt(rpc).getBlock();
+  let lastText = "";
+  for (let waitMs: number = pollMs.first; ; waitMs = Math.min(2 * waitMs, pollMs.most)) {
+    let obstacle: string;
+    try {
+      const final = await viemAt(rpc).getBlock({ blockTag: "finalized" });
+      const view = await kmsViewOf(rpc, app, "finalized").catch(() => undefined);
+      if (final.number >= target.number || view === wanted) break;
+      obstacle = `the final block is ${final.number}, expected ${target.number}`;
+      const left = leftText(Number(target.timestamp - final.timestamp));
+      if (left !== lastText) tell(`Waiting until the changes are final, for the KMS: ${left}.`);
+      lastText = left;
+    } catch (error) {
+      obstacle = reasonOf(error);
+      if (lastText === "") tell(`Waiting until the changes are final, for the KMS: ${obstacle}.`);
+      lastText ||= obstacle;
+    }
+    if (performance.now() - startMs >= timeoutMs) return `the changes are not final: ${obstacle}`;
+    await pause(waitMs);
+  }
+  tell(`The changes are final, after ${lengthText((performance.now() - startMs) / 1_000)}.`);
+  return null;
+}
+
+/** In whole minutes, so that it changes seldom. */
+export function leftText(seconds: number): string {
+  const minutes = Math.max(1, Math.ceil(seconds / 60));
+  return `about ${minutes} minute${minutes === 1 ? "" : "s"}`;
+}

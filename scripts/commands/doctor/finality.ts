@@ -1,0 +1,22 @@
+/** Checks whether a KMS that reads only final blocks, as Phala Cloud's does, has seen all changes. */
+import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { reasonOf } from "../../lib/failure.ts";
+import { type App, leftText, readFinality } from "../deploy/finality.ts";
+import { type Diagnosis, doubtful, well } from "./diagnosis.ts";
+
+const check = "finality";
+
+export async function lookAtFinality(rpc: Endpoint, app: App): Promise<readonly Diagnosis[]> {
+  try {
+    const { state, lagSeconds } = await readFinality(rpc, app);
+    const lag = leftText(lagSeconds);
+    if (state === "final") return [well(check, `all changes are final; a new one takes ${lag}`)];
+    if (state === "unknown") {
+      return [well(check, `changes are final after ${lag}; ${rpc.name} cannot tell if all are`)];
+    }
+    const found = `a change is not final yet, so Phala Cloud's KMS ignores it for up to ${lag}`;
+    return [doubtful(check, found, "start no CVM there until then: `doctor --wait` waits for it")];
+  } catch (error) {
+    return [doubtful(check, reasonOf(error), "allow 20 minutes after each change on Phala Cloud")];
+  }
+}

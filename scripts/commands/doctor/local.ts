@@ -1,0 +1,52 @@
+/** Checks the cluster that `start` runs on this machine. */
+import { type Endpoint, rpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { reasonOf } from "../../lib/failure.ts";
+import { isRunning } from "../../lib/identity.ts";
+import { recordOfRunning } from "../../testbed/cluster/control/client.ts";
+import type { Layout } from "../../testbed/cluster/layout.ts";
+import { nodeUrl, rpcUrlOf } from "../../testbed/cluster/node.ts";
+import type { ClusterRecord } from "../../testbed/cluster/record.ts";
+import { openContract } from "../verify/contract.ts";
+import { type Diagnosis, ill, orIll, well } from "./diagnosis.ts";
+import { lookAtEngine } from "./machine.ts";
+import { lookAtClients } from "./members.ts";
+
+export async function lookAtLocal(
+  layout: Layout,
+  timeoutMs: number,
+): Promise<readonly Diagnosis[]> {
+  let record: ClusterRecord;
+  try {
+    record = recordOfRunning(layout);
+  } catch (error) {
+    return [ill("local cluster", reasonOf(error), `its logs are in ${layout.logDir}`)];
+  }
+  const { basePort, deployment, dockerSocket, nodes } = record;
+  const rpc = rpcEndpoint(rpcUrlOf(basePort), 0, timeoutMs);
+  const contract = deployment?.contract.toLowerCase();
+  const looks = [
+    contract === undefined
+      ? [ill("contract", "it is not deployed yet", "look again once the cluster has started")]
+      : orIll(lookAtContract(rpc, contract), "contract", `see ${layout.log("chain")}`),
+    ...nodes.map(({ number }) => {
+      const node = { name: `node${number}`, member: { endpoint: nodeUrl(record, number) } };
+      return lookAtClients(node, timeoutMs, `see ${layout.log(node.name)}`);
+    }),
+    dockerSocket === undefined ? [] : lookAtEngine(dockerSocket),
+  ];
+  return [lookAtProcesses(record, layout), ...(await Promise.all(looks)).flat()];
+}
+
+async function lookAtContract(rpc: Endpoint, contract: string): Promise<readonly Diagnosis[]> {
+  const { members } = await openContract([rpc], contract).read();
+  return [well("contract", `${contract} lists ${members.length} members`)];
+}
+
+function lookAtProcesses({ processes }: ClusterRecord, { dataDir }: Layout): Diagnosis {
+  const ended = processes.filter((each) => !isRunning(each)).map(({ name }) => name);
+  if (ended.length === 0)
+    return well("local cluster", `${processes.length} processes run on ${dataDir}`);
+  return ill("local cluster", `ended: ${ended.join(", ")}`, healing);
+}
+
+const healing = "`dstack-cluster fault heal` starts nodes again; `stop` and `start` all others";

@@ -1,0 +1,26 @@
+/** What `doctor` examines without a deployment. test/cluster has it look at a cluster that runs. */
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { lookAtEngine } from "../../../../scripts/commands/doctor/machine.ts";
+import { main } from "../../../../scripts/commands/doctor/main.ts";
+import { temporaryDir } from "../../lib/program.ts";
+
+test("a folder without a cluster is ill, with the command that starts one", async () => {
+  expect(await main(["--data-dir", await temporaryDir()])).toMatchObject({
+    exitCode: 1,
+    text: expect.stringMatching(/^ill +local cluster +there is no cluster in .*start/),
+  });
+});
+
+test("a deployment that is named is never replaced by the local cluster", async () => {
+  const folder = await temporaryDir();
+  await expect(main(["--dir", folder])).rejects.toThrow(`there is no deployment in ${folder}`);
+  await expect(main(["--dir", folder, "--data-dir", folder])).rejects.toThrow("expected one of");
+});
+
+test("a socket without an engine is ill, by its path", async () => {
+  const socket = join(await temporaryDir(), "docker.sock");
+  expect(await lookAtEngine(socket)).toMatchObject([
+    { check: "container engine", result: "ill", found: expect.stringContaining(socket) },
+  ]);
+});
