@@ -29,6 +29,9 @@ export function command(): Command {
   return newCommand({
     name: "compose-hash",
     description: "Prints the compose hash of an app-compose.json: SHA-256 of the file's bytes.",
+    notes:
+      "A file leaves something open if an image has no digest, or if the host can set a variable that is\n" +
+      "not its to choose.",
     examples: [
       ["compose-hash app-compose.json --strict", "and fails if that leaves anything open"],
       ["compose-hash app-compose.json --add --contract 0x… --calldata", "the call that allows it"],
