@@ -37,9 +37,9 @@ export function viemAt(rpc: Endpoint): Actions {
 async function run(rpc: Endpoint, name: keyof Actions, given: never): Promise<unknown> {
   const viem = await import("viem");
   let method: string | null = null;
-  const request = (asked: { readonly method: string; readonly params?: readonly unknown[] }) => {
-    method = asked.method;
-    return rpc.call(method, asked.params ?? []);
+  const request = (args: { readonly method: string; readonly params?: readonly unknown[] }) => {
+    method = args.method;
+    return rpc.call(method, args.params ?? []);
   };
   // viem tries these two on the chance that an endpoint has them. Without them, all endpoints are asked the same.
   const methods = { exclude: ["eth_fillTransaction", "wallet_sendTransaction"] };

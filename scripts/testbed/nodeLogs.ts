@@ -27,7 +27,7 @@ function crashesIn(node: string, text: string): readonly Ending[] {
   return uncaught ? [{ node, exitCode: 1, why: thrown[0] }] : [];
 }
 
-type Said = {
+type LogLine = {
   readonly event?: unknown;
   readonly pid?: unknown;
   readonly term?: unknown;
@@ -35,10 +35,10 @@ type Said = {
   readonly why?: unknown;
 };
 
-function parse(line: string): Said | null {
+function parse(line: string): LogLine | null {
   if (!line.startsWith("{")) return null;
   try {
-    return JSON.parse(line) as Said;
+    return JSON.parse(line) as LogLine;
   } catch {
     return null;
   }

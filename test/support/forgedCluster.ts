@@ -1,8 +1,8 @@
 /** Endpoints that lie about the cluster, or show an old state of it. Everything else they say is true. */
-import { retelling, type Said } from "../../scripts/testbed/network/lies.ts";
+import { type CallResult, retelling } from "../../scripts/testbed/network/lies.ts";
 import type { Tamper } from "./rpcProxy.ts";
 
-export type ClusterSaid = Said<"cluster">;
+export type ClusterSaid = CallResult<"cluster">;
 
 /** Changes what `cluster()` returns. Nodes see it from the next block on, because they read each block once. */
 export function forging(change: (said: ClusterSaid) => ClusterSaid): Tamper {

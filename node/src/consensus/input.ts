@@ -66,8 +66,8 @@ export type VoteSigned = { readonly kind: "vote-signed"; readonly vote: NoConfid
 /** This member's own consent to a removal, signed as requested. */
 export type RemovalSigned = { readonly kind: "removal-signed"; readonly removal: Removal };
 /** The cluster has set, or no longer sets, how long a leader may be silent. */
-export type PatienceChanged = {
-  readonly kind: "patience-changed";
+export type TimeoutChanged = {
+  readonly kind: "timeout-changed";
   readonly suspectAfterMs: number;
 };
 /**
@@ -93,5 +93,5 @@ export type Input =
   | CheckpointSigned
   | VoteSigned
   | RemovalSigned
-  | PatienceChanged
+  | TimeoutChanged
   | StepDown;

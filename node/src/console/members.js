@@ -44,7 +44,7 @@ export function membersTable(reports) {
 function memberRow({ member: { slot } }) {
   // ARIA roles are set explicitly: in a narrow window rows become cards, and some browsers then forget them.
   const cells = columns.slice(1).map((name) => h("td", { role: "cell", "data-name": name }));
-  const [role, contract, own, heard, lag, attestation] = cells;
+  const [role, contract, own, lastHeardCell, lag, attestation] = cells;
   const link = h("a", { rel: "noreferrer" });
   const name = h(
     "th",
@@ -66,7 +66,7 @@ function memberRow({ member: { slot } }) {
       setAttribute(badge, "data-tone", tone);
       setText(contract, standing(member, listed));
       setText(own, ownView(report));
-      setText(heard, heardOf(member));
+      setText(lastHeardCell, heardOf(member));
       setText(lag, member.lagEntries === null ? "–" : count(member.lagEntries));
       proof(verdicts);
     },

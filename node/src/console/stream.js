@@ -31,7 +31,7 @@ export function follow({ onReport, onSilence }) {
 
   function connect() {
     const origin = origins[at];
-    current = open(origin, { heard: (report) => hear(origin, report), lost: next });
+    current = open(origin, { onDocument: (report) => hear(origin, report), lost: next });
   }
 
   function hear(origin, report) {
@@ -48,7 +48,7 @@ export function follow({ onReport, onSilence }) {
   setInterval(() => {
     if (at === 0) return;
     const attempt = open(home, {
-      heard(report) {
+      onDocument(report) {
         attempt.close();
         // While it starts, others know more.
         if (at === 0 || !report.health.ok) return;
@@ -64,7 +64,7 @@ export function follow({ onReport, onSilence }) {
 }
 
 /** One connection; `lost` is called once, unless it was closed from here. */
-function open(origin, { heard, lost }) {
+function open(origin, { onDocument, lost }) {
   const socket = new WebSocket(`${origin.replace(/^http/, "ws")}/ws/metrics`);
   let timer = 0;
 
@@ -89,7 +89,7 @@ function open(origin, { heard, lost }) {
   socket.onclose = end;
   socket.onmessage = ({ data }) => {
     wait();
-    heard(JSON.parse(data));
+    onDocument(JSON.parse(data));
   };
   wait();
   return { close };

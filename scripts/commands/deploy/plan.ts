@@ -210,14 +210,14 @@ function ownerStep(
 
 function refusalsOf(wanted: Wanted, found: Found): readonly string[] {
   const { membership, osImagesRefused, running } = found;
-  const heard = running.filter(({ runs }) => !("unknown" in runs));
+  const answering = running.filter(({ runs }) => !("unknown" in runs));
   const added = osImagesRefused.filter((hash) => !membership.osImages.includes(hash));
   return [
     ...added.map(imageRefusal),
     ...lossesBy(
       listsAfter(wanted, membership),
       membership,
-      wanted.despiteSilence ? heard : running,
+      wanted.despiteSilence ? answering : running,
     ),
   ];
 }

@@ -33,7 +33,7 @@ const answer = z.object({
     ]),
   ),
 });
-type Said = z.output<typeof answer>["members"][number];
+type MemberStatement = z.output<typeof answer>["members"][number];
 
 /** A member's statement in its quote. @see told.ts of the service */
 const word = z.object({
@@ -131,7 +131,7 @@ type ExpectedRun = Held & {
 };
 
 async function examineMember(
-  report: Said,
+  report: MemberStatement,
   { cluster, standards, ...expected }: ExpectedRun,
 ): Promise<{ readonly steps: readonly StepTaken[]; readonly count: number }> {
   const member = cluster.members.find(({ id }) => id === report.member);

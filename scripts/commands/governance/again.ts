@@ -4,12 +4,12 @@ import { shellWord } from "../../lib/shellWord.ts";
 import type { SignerOptions } from "../deploy/signer.ts";
 import type { Place } from "../job/open.ts";
 
-type Whose = Partial<SignerOptions> & { readonly governance?: string };
+type GovernanceOption = Partial<SignerOptions> & { readonly governance?: string };
 
 /** @returns the options after a command's own arguments; a key in the endpoint's URL is left out */
 export function optionsText(
   { rpc, dataDir }: Pick<Place, "rpc" | "dataDir">,
-  whose: Whose,
+  whose: GovernanceOption,
 ): string {
   const { governance, account, keystore, ledger, trezor, unlocked } = whose;
   const isLocal = rpc === undefined;

@@ -107,18 +107,20 @@ function commandFor(decide: (task: Task) => void): Command {
 const whose = ["--governance <address>", "the ClusterGovernance (default: the local one)"] as const;
 
 function addLooks(governance: Command, decide: (task: Task) => void): void {
-  type Whose = { readonly governance?: string };
+  type GovernanceOption = { readonly governance?: string };
   governance
     .command("list")
     .description("show proposals of the last month, parameters and stakes")
     .option(...whose, address)
-    .action((given: Whose) => decide({ kind: "look", look: { kind: "list" }, ...given }));
+    .action((given: GovernanceOption) =>
+      decide({ kind: "look", look: { kind: "list" }, ...given }),
+    );
   governance
     .command("show")
     .description("show what a proposal does and how its vote stands, or what an account has")
     .argument("<id or address>", "of a proposal, as much as no other begins with", shown)
     .option(...whose, address)
-    .action((what: string, given: Whose) =>
+    .action((what: string, given: GovernanceOption) =>
       decide({ kind: "look", look: { kind: "show", what }, ...given }),
     );
 }

@@ -26,7 +26,7 @@ export type BootKeyQuestion = {
   readonly quoted: BootKey;
   readonly cluster: ClusterOnChain;
   /** The answer of each member about all of them. */
-  readonly said: readonly MembersAnswer[];
+  readonly rosters: readonly MembersAnswer[];
   /** The member's own commit index, where the search begins. */
   readonly lastIndex: number;
   readonly node: AskNode;
@@ -35,9 +35,9 @@ export type BootKeyQuestion = {
 const name = "boot key";
 
 export async function bootKeyFinding(question: BootKeyQuestion): Promise<Finding> {
-  const { member, quoted, cluster, said } = question;
+  const { member, quoted, cluster, rosters } = question;
   // Each member counts once, however many rows it gives. Pending ones have nothing to compare.
-  const named = said.flatMap((rows) => {
+  const named = rosters.flatMap((rows) => {
     const row = rows.find(({ wallet, role }) => wallet === member.id && role !== "pending");
     return row === undefined ? [] : [row];
   });

@@ -176,5 +176,5 @@ async function bootKeyOf(
     receipt: (index) => line.ask(z.unknown(), `/receipts/${index}`),
   };
   const lastIndex = status.kind === "answer" ? (status.value.commitIndex ?? 0) : 0;
-  return await bootKeyFinding({ member, quoted, cluster, said: reported, lastIndex, node });
+  return await bootKeyFinding({ member, quoted, cluster, rosters: reported, lastIndex, node });
 }

@@ -5,14 +5,14 @@ import type { ClusterOnChain } from "./contract.ts";
 import { type Finding, failed, findingOf, skipped } from "./finding.ts";
 import type { Fetched, MembersAnswer, StatusAnswer } from "./node.ts";
 
-export type Said = {
+export type NodeAnswers = {
   readonly status: Fetched<StatusAnswer>;
   readonly members: Fetched<MembersAnswer>;
 };
 
 export function rosterFindings(
   member: MemberRecord,
-  reported: Said,
+  reported: NodeAnswers,
   cluster: ClusterOnChain,
 ): readonly Finding[] {
   return [

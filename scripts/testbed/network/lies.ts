@@ -6,10 +6,10 @@ import type { Lie } from "./rpcProxy.ts";
 
 type Functions = Extract<(typeof membershipAbi)[number], { readonly type: "function" }>;
 /** The decoded result of the function of that name. */
-export type Said<Name extends Functions["name"]> = AbiFunction.decodeResult.ReturnType<
+export type CallResult<Name extends Functions["name"]> = AbiFunction.decodeResult.ReturnType<
   Extract<Functions, { readonly name: Name }>
 >;
-type Cluster = Said<"cluster">;
+type Cluster = CallResult<"cluster">;
 
 export const lieNames = ["mandate", "leader", "successor", "roster"] as const;
 export type LieName = (typeof lieNames)[number];
@@ -55,7 +55,7 @@ function changed(name: LieName, nth: number, truth: Cluster): Cluster {
  */
 export function retelling<Name extends Functions["name"]>(
   name: Name,
-  change: (truth: Said<Name>) => Said<Name>,
+  change: (truth: CallResult<Name>) => CallResult<Name>,
 ): Lie {
   const definition = AbiFunction.fromAbi(membershipAbi as Abi, name as string);
   const selector = AbiFunction.getSelector(definition);
@@ -64,7 +64,7 @@ export function retelling<Name extends Functions["name"]>(
     if (call.method !== "eth_call" || !request?.data?.startsWith(selector)) return truth;
     const answer = JSON.parse(truth) as { readonly result?: `0x${string}` };
     if (answer.result === undefined) return truth;
-    const changed = change(AbiFunction.decodeResult(definition, answer.result) as Said<Name>);
+    const changed = change(AbiFunction.decodeResult(definition, answer.result) as CallResult<Name>);
     const result = AbiFunction.encodeResult(definition, changed as never);
     return JSON.stringify({ ...answer, result });
   };

@@ -93,7 +93,7 @@ test("100,000 changes reach each watch once, in order, over lost leaders and mem
 
   expect(leaders).toHaveLength(3);
   expect(changes.wrong).toEqual([]);
-  const told = [...changes.told.values()].flatMap((each) => each.changes);
+  const told = [...changes.observed.values()].flatMap((each) => each.changes);
   expect(told.map(({ value }) => Number(value))).toEqual(
     Array.from(
       { length: batchCount * changesAtOnce },

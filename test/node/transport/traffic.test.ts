@@ -18,8 +18,8 @@ test("what one member has sent is what the other has received, kind by kind", as
   await a.peers.request(b.boot, { kind: "read-index" }, 10_000);
 
   const [withBob, withAlice] = [a.peers.traffic(bob), b.peers.traffic(alice)];
-  const [said, asked, answer] = ["confidence", "request-read-index", "response-read-index"];
-  expect(withBob.sent).toMatchObject({ [said]: { messages: 3 }, [asked]: { messages: 1 } });
+  const [said, onPing, answer] = ["confidence", "request-read-index", "response-read-index"];
+  expect(withBob.sent).toMatchObject({ [said]: { messages: 3 }, [onPing]: { messages: 1 } });
   expect(withAlice.received[said]).toEqual(withBob.sent[said]);
   expect(withBob.received[answer]).toMatchObject({ messages: 1 });
   expect(withAlice.sent[answer]).toEqual(withBob.received[answer]);
@@ -30,12 +30,12 @@ test("a round trip counts once, from the first question to the first answer", ()
   const traffic = createTraffic({ ...metrics, self: alice, digest })(bob);
   traffic.connected(true);
   traffic.answered();
-  traffic.asked();
-  traffic.asked();
+  traffic.onPing();
+  traffic.onPing();
   traffic.answered();
   traffic.answered();
   expect(traffic.report().roundTripMs).toBeGreaterThanOrEqual(0);
-  traffic.asked();
+  traffic.onPing();
   traffic.connected(false);
   traffic.answered();
   expect(traffic.report().roundTripMs).toBeNull();

@@ -68,7 +68,7 @@ export function createStoreClients(world: World): StoreClients {
       readThrough(world, changes);
       const refused = new Set(transacting.flatMap((client) => client.refusedKeys()));
       const operations = transacting.flatMap((client) => client.history());
-      const wrong = faultsIn({ prefix, operations, refused, told: changes.told });
+      const wrong = faultsIn({ prefix, operations, refused, observed: changes.observed });
       expectNone("client histories are linearizable", wrong);
       // The last leader took office long before this, and restarted each lease with its full time.
       const endedBy = world.queue.nowMs() - 50 * world.scenario.heartbeatMs;
@@ -258,7 +258,7 @@ function readThrough({ hosts, queue }: World, changes: Changes): void {
 
 function nextAt({ applied }: Process, seen: number): readonly Event[] {
   return applied.read((store, at) =>
-    eventsFor({ asked: wholeStore, seen }, store, at).events.map(eventOf),
+    eventsFor({ options: wholeStore, seen }, store, at).events.map(eventOf),
   );
 }
 

@@ -75,8 +75,8 @@ export const memberRules: readonly Rule[] = [
     edits: [
       {
         file: "leadership/stepDown.ts",
-        find: "const patienceWithVotes = 3;",
-        replace: "const patienceWithVotes = 1;",
+        find: "const timeoutsWithVotes = 3;",
+        replace: "const timeoutsWithVotes = 1;",
       },
     ],
     threatens: "liveness",

@@ -41,7 +41,7 @@ export function describeInput(input: Input, nameOf: NameOf): Line {
       return () => "read";
     case "answers":
       return () => `${nameOf(input.boot.bootKey)} answers${input.answers ? " again" : " no more"}`;
-    case "patience-changed":
+    case "timeout-changed":
       return () => `a leader may be silent for ${input.suspectAfterMs} ms`;
     case "registered":
     case "step-down":

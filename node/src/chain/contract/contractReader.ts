@@ -66,7 +66,7 @@ const tokenForFunction = AbiFunction.fromAbi(membershipAbi, "tokenFor");
 
 type Cluster = ReturnType<typeof decodeCluster>;
 type ListedMember = Cluster["members"][number];
-type Said = {
+type ContractAnswers = {
   readonly cluster: Cluster;
   readonly pending: readonly ListedMember[];
   readonly anchor: Anchor | null;
@@ -205,7 +205,7 @@ function decodeOwner(data: `0x${string}`): string {
 }
 
 function shownOf(
-  { cluster, anchor, ...listed }: Said,
+  { cluster, anchor, ...listed }: ContractAnswers,
   digest: Digest,
 ): Omit<Shown, "owner" | "workloads" | "block"> {
   const members = cluster.members.map(recordOf);

@@ -16,7 +16,7 @@ import {
 } from "../state/replica.ts";
 
 /** For this many suspicion times, a log that could not be fetched is left out. */
-const setAsidePatience = 4;
+const setAsideTimeouts = 4;
 
 /** Asks for all entries after this replica's commit index. Up to there all logs are the same. */
 export function fetchFrom(
@@ -96,7 +96,7 @@ export function takeUpSetAside(replica: Replica): Replica {
   const { leadership, nowMs, setup } = replica;
   if (leadership?.stage !== "gathering" || leadership.setAside.size === 0) return replica;
   const standing = [...leadership.setAside].filter(
-    ([, sinceMs]) => nowMs - sinceMs < setup.suspectAfterMs * setAsidePatience,
+    ([, sinceMs]) => nowMs - sinceMs < setup.suspectAfterMs * setAsideTimeouts,
   );
   if (standing.length === leadership.setAside.size) return replica;
   return { ...replica, leadership: { ...leadership, setAside: new Map(standing) } };

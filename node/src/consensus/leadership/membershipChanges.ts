@@ -13,7 +13,7 @@ import { emit, type Leading, leadingOf, type Replica, type Step, stay } from "..
 import { agreedRemoval, isSilentFor, isToGo } from "./removals.ts";
 
 /** After this many suspicion times, a silent node that waits to become a member is withdrawn. */
-const pendingPatience = 3_600;
+const pendingTimeouts = 3_600;
 
 /** @param inTouch members that count and were heard from recently, including this leader */
 export function changeMembers(replica: Replica, inTouch: ReadonlySet<MemberId>): Step {
@@ -84,7 +84,7 @@ function canSpare(
 
 /** A waiting node takes up a slot in the contract, and its machine may be gone for good. */
 function withdrawal(replica: Replica, { mandate, pending }: ContractView): Effect | null {
-  const forMs = replica.setup.suspectAfterMs * pendingPatience;
+  const forMs = replica.setup.suspectAfterMs * pendingTimeouts;
   const gone = pending.find(({ id }) => isSilentFor(replica, id, forMs));
   return gone === undefined ? null : { kind: "remove", mandate, member: gone.id };
 }

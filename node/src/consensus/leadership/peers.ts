@@ -96,7 +96,7 @@ export function onReport(replica: Replica, from: Boot, report: Report): Step {
 }
 
 /** Any message counts as a sign of life. */
-export function heard(replica: Replica, from: Boot): Replica {
+export function noteHeard(replica: Replica, from: Boot): Replica {
   const known = replica.peers.get(from.bootKey);
   if (known === undefined) {
     return withPeer(replica, {

@@ -17,7 +17,7 @@ import { voteEvery, voteLasts } from "./noConfidence.ts";
 /** A member's signature for the removal of another, as the leader last received it. */
 export type Consent = {
   readonly by: MemberId;
-  readonly said: Removal;
+  readonly message: Removal;
   readonly heardAwakeMs: number;
 };
 
@@ -82,14 +82,14 @@ export function isSilentFor(
 export function noteSilence(replica: Replica): Replica {
   const { view, peers, refused, setup, awakeMs, silentSince } = replica;
   if (view === null) return replica;
-  const heard = new Set(
+  const inTouch = new Set(
     [...peers.values()]
       .filter(({ boot, heardAwakeMs }) => {
         return !refused.has(boot.bootKey) && awakeMs - heardAwakeMs <= setup.suspectAfterMs;
       })
       .map(({ boot }) => boot.member),
   );
-  const silent = [...view.roster.members, ...view.pending].filter(({ id }) => !heard.has(id));
+  const silent = [...view.roster.members, ...view.pending].filter(({ id }) => !inTouch.has(id));
   const since = silent.map(({ id }) => [id, silentSince.get(id) ?? awakeMs] as const);
   return { ...replica, silentSince: new Map(since) };
 }
@@ -119,9 +119,9 @@ function withConsent(replica: Replica, by: MemberId, removal: Removal): Replica 
   const leadership = leadingOf(replica);
   if (leadership === null || leadership.mandate !== removal.mandate) return replica;
   const others = standing(replica, leadership).filter(
-    (other) => other.by !== by || other.said.member !== removal.member,
+    (other) => other.by !== by || other.message.member !== removal.member,
   );
-  const consents = [...others, { by, said: removal, heardAwakeMs: awakeMs }];
+  const consents = [...others, { by, message: removal, heardAwakeMs: awakeMs }];
   return { ...replica, leadership: { ...leadership, consents } };
 }
 
@@ -138,14 +138,14 @@ export function agreedRemoval(
   member: MemberId,
 ): Effect | null {
   const against = standing(replica, leadership).filter(
-    ({ by, said }) => said.member === member && !view.revoked.includes(by),
+    ({ by, message }) => message.member === member && !view.revoked.includes(by),
   );
-  for (const deadline of new Set(against.map(({ said }) => said.deadline))) {
-    const agreeing = against.filter(({ said }) => said.deadline === deadline);
+  for (const deadline of new Set(against.map(({ message }) => message.deadline))) {
+    const agreeing = against.filter(({ message }) => message.deadline === deadline);
     if (!isQuorumOfEach([view.roster], new Set(agreeing.map(({ by }) => by)))) continue;
     const signatures = agreeing
       .filter(({ by }) => memberOf(view.roster, by) !== undefined)
-      .map(({ by, said }) => ({ member: by, signature: said.signature }));
+      .map(({ by, message }) => ({ member: by, signature: message.signature }));
     return { kind: "submit-removal", mandate: view.mandate, member, deadline, signatures };
   }
   return null;

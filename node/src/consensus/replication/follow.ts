@@ -11,7 +11,7 @@ import { commitTo, updateStatus } from "./commit.ts";
 import { contradiction, mergeEntries } from "./mergeEntries.ts";
 
 export function onAppend(replica: Replica, from: Boot, message: Append): Step {
-  return andThen(hear(replica, from, message), (heard) => take(heard, from, message));
+  return andThen(hear(replica, from, message), (next) => take(next, from, message));
 }
 
 /** Notes a sign of life from the leader. A boot that has not rejoined yet asks to. */

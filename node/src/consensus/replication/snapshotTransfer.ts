@@ -31,7 +31,7 @@ import { hear } from "./follow.ts";
 import { refold } from "./mergeEntries.ts";
 
 /** A transfer may take one suspicion time per chunk, and this many more, since it may have to begin again. */
-const transferPatience = 10;
+const transferTimeouts = 10;
 
 /** The runtime captured the state at `index`. The snapshot replaces the entries up to there. */
 export function onStateCaptured(replica: Replica, { index, state }: StateCaptured): Step {
@@ -94,7 +94,7 @@ export function sendSnapshot(replica: Replica, key: BootKey): Step {
     transfer: { snapshot: isSameAgain ? follower.transfer.snapshot : snapshot, offset: 0 },
     keptUntilMs: isSameAgain
       ? follower.keptUntilMs
-      : nowMs + setup.suspectAfterMs * (transferPatience + chunks),
+      : nowMs + setup.suspectAfterMs * (transferTimeouts + chunks),
     sentMs: nowMs,
   };
   return sendChunk(withProgress(replica, leadership, begun), key);
@@ -148,7 +148,7 @@ export function onSnapshotChunk(replica: Replica, from: Boot, chunk: SnapshotChu
   // Only an append says whether its leader is active. A chunk may come from one that is starting.
   const { following } = replica;
   const active = following?.term === chunk.term && following.active;
-  return andThen(hear(replica, from, { ...chunk, active }), (heard) => collect(heard, from, chunk));
+  return andThen(hear(replica, from, { ...chunk, active }), (next) => collect(next, from, chunk));
 }
 
 function collect(replica: Replica, from: Boot, chunk: SnapshotChunk): Step {

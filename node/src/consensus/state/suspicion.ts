@@ -6,7 +6,7 @@ import type { NoConfidence } from "../message.ts";
 import type { Mandate, MemberId } from "./ids.ts";
 
 /** A vote as it was last repeated. */
-export type Vote = { readonly said: NoConfidence; readonly heardAwakeMs: number };
+export type Vote = { readonly message: NoConfidence; readonly heardAwakeMs: number };
 
 /** This replica's opinion of the current leader, and the votes of others. */
 export type Suspicion = {
@@ -15,7 +15,7 @@ export type Suspicion = {
   readonly mandateSeenAwakeMs: number;
   /**
    * Number of successive mandates whose leader never became active. Each doubles the
-   * patience with the next leader.
+   * timeout for the next leader.
    */
   readonly idleMandates: number;
   /**
@@ -37,14 +37,14 @@ export type Suspicion = {
   readonly withdrawnMs: number | null;
 };
 
-/** Patience with a leader that is not active doubles up to 32 times. */
+/** The timeout for a leader that is not active doubles up to 32 times. */
 const doublingsMax = 5;
 
 /**
  * How long members wait for a leader to become active. It depends on how
  * many leaders before it did not.
  */
-export function patienceMs(suspectAfterMs: number, { idleMandates }: Suspicion): number {
+export function leaderTimeoutMs(suspectAfterMs: number, { idleMandates }: Suspicion): number {
   return suspectAfterMs * 2 ** Math.min(idleMandates, doublingsMax);
 }
 

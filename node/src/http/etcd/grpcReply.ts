@@ -30,7 +30,7 @@ const messageCharactersMax = 8_192;
  * Sends the only answer of a call that succeeded.
  *
  * @param message may be a view, because it is copied
- * @param hasRoom the answer has room of its own, so untaken bytes do not count towards `sendBacklog`
+ * @param hasRoom the answer has room of its own, so unread bytes do not count towards `sendBacklog`
  */
 export function replyOnce(
   line: Line,

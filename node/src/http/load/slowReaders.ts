@@ -3,7 +3,7 @@
  *
  * Node.js stops reading from a client that does not take its answers, but only after it has parsed
  * every request in the bytes that came at once: some thousand, each with an answer. So requests
- * ahead of their answers are counted, the untaken bytes are bounded over all connections, and a
+ * ahead of their answers are counted, the unread bytes are bounded over all connections, and a
  * client that does not take an answer in time loses its connection.
  *
  * This costs a few array operations a request. All connections are checked every `checkMs`, and

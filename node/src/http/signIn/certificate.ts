@@ -46,8 +46,8 @@ export function endOfCertificate(socket: unknown): number {
 }
 
 type Subject = { readonly OU?: unknown; readonly CN?: unknown };
-type Shown = { readonly endsMs: number } & Said;
-type Said =
+type Shown = { readonly endsMs: number } & Identity;
+type Identity =
   /** `name` is null for nobody. */
   | { readonly kind: "user"; readonly name: string | null }
   /** It may be a workload's. The members' secret decides. */

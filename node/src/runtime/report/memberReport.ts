@@ -68,11 +68,11 @@ type Row = {
 function memberStatus(replica: Replica, { record, pending, nowMs, verdictOf }: Row): MemberStatus {
   const { setup, membership, view, log } = replica;
   const isSelf = record.id === setup.self.member;
-  const heard = lastHeard(replica, record.id);
+  const peer = lastHeard(replica, record.id);
   const speaking = view === null ? undefined : validBoot(membership, view.roster, record.id);
   const bootKey = speaking ?? record.bootKey;
-  const last = isSelf ? log.last.index : matchOf(replica, record.id, heard);
-  const status = isSelf ? replica.status : (heard?.report?.status ?? null);
+  const last = isSelf ? log.last.index : matchOf(replica, record.id, peer);
+  const status = isSelf ? replica.status : (peer?.report?.status ?? null);
   const leads = servingLeader(replica) === record.id;
   return {
     slot: record.slot,
@@ -82,7 +82,7 @@ function memberStatus(replica: Replica, { record, pending, nowMs, verdictOf }: R
     endpoint: record.endpoint,
     bootKey,
     role: pending ? "pending" : leads ? "leader" : status === "normal" ? "follower" : status,
-    lastHeardMs: isSelf ? 0 : heardAgoMs(replica, heard),
+    lastHeardMs: isSelf ? 0 : heardAgoMs(replica, peer),
     lagEntries: last === null ? null : Math.max(0, replica.commitIndex - last),
     ...(isSelf ? { attestation: "self" } : attestationOf(verdictOf(bootKey), nowMs)),
   };
@@ -104,8 +104,8 @@ function attestationOf(
   };
 }
 
-function heardAgoMs({ awakeMs }: Replica, heard: Peer | null): number | null {
-  return heard === null ? null : Math.round(awakeMs - heard.heardAwakeMs);
+function heardAgoMs({ awakeMs }: Replica, peer: Peer | null): number | null {
+  return peer === null ? null : Math.round(awakeMs - peer.heardAwakeMs);
 }
 
 function lastHeard({ peers }: Replica, id: MemberId): Peer | null {
@@ -117,10 +117,10 @@ function lastHeard({ peers }: Replica, id: MemberId): Peer | null {
 }
 
 /** A leader knows its followers' match index. Other nodes use the last report. */
-function matchOf(replica: Replica, id: MemberId, heard: Peer | null): number | null {
+function matchOf(replica: Replica, id: MemberId, peer: Peer | null): number | null {
   const known = [...(leadingOf(replica)?.progress.values() ?? [])].filter(
     ({ boot }) => boot.member === id,
   );
   if (known.length > 0) return Math.max(...known.map(({ matchIndex }) => matchIndex));
-  return heard?.report?.last.index ?? null;
+  return peer?.report?.last.index ?? null;
 }

@@ -32,10 +32,10 @@ export function createMarks(machine: StateMachine) {
     inTurns(oldest.steps, (bytes) => finish(oldest, hash(hexOf(bytes))), { isWanted: isNext });
   }
 
-  function finish({ index, asked }: Hashing, stateHash: Hash): void {
+  function finish({ index, takers }: Hashing, stateHash: Hash): void {
     waiting.shift();
     keep(hashes, index, stateHash);
-    for (const take of asked) take(stateHash);
+    for (const take of takers) take(stateHash);
     proceed();
   }
 
@@ -43,14 +43,14 @@ export function createMarks(machine: StateMachine) {
     /** Hashes the current state in steps. */
     add(index: number, onHashed: (index: number, stateHash: Hash) => void): void {
       const takers: TakeHash[] = [(own) => own !== undefined && onHashed(index, own)];
-      waiting.push({ index, steps: machine.hash(), asked: takers });
+      waiting.push({ index, steps: machine.hash(), takers: takers });
       if (waiting.length === 1) proceed();
     },
     /** Calls `take` with the hash, at once or when it is computed. */
     hashAt(index: number, take: TakeHash): void {
       const hashing = waiting.find((each) => each.index === index);
       if (hashing === undefined) take(hashes.get(index));
-      else hashing.asked.push(take);
+      else hashing.takers.push(take);
     },
     /**
      * Proves a key at the last mark; null if that is forgotten, or the next one is being hashed.
@@ -65,7 +65,7 @@ export function createMarks(machine: StateMachine) {
       const given = waiting;
       waiting = [];
       hashes.clear();
-      for (const { asked } of given) for (const take of asked) take(undefined);
+      for (const { takers } of given) for (const take of takers) take(undefined);
     },
   };
 }
@@ -73,7 +73,7 @@ export function createMarks(machine: StateMachine) {
 type Hashing = {
   readonly index: number;
   readonly steps: Steps<string>;
-  readonly asked: TakeHash[];
+  readonly takers: TakeHash[];
 };
 
 function keep(hashes: Map<number, Hash>, index: number, stateHash: Hash): void {

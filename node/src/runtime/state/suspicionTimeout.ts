@@ -1,6 +1,6 @@
 /** Sets how long a replica tolerates its leader's silence, as the cluster has decided. */
 import { suspectAfterIn } from "../../commands/suspicionTimeout.ts";
-import type { PatienceChanged } from "../../consensus/input.ts";
+import type { TimeoutChanged } from "../../consensus/input.ts";
 import type { Replica, Setup } from "../../consensus/state/replica.ts";
 import type { Replicated } from "./replicated.ts";
 
@@ -9,10 +9,10 @@ export type SuspicionTimeoutOptions = {
   readonly setup: Pick<Setup, "heartbeatMs" | "suspectAfterMs">;
   readonly replica: () => Replica;
   readonly replicated: Pick<Replicated, "read">;
-  readonly input: (input: PatienceChanged) => void;
+  readonly input: (input: TimeoutChanged) => void;
 };
 
-/** The minimum patience in heartbeats, as a leader cannot be heard more often than it sends. */
+/** The minimum timeout in heartbeats, as a leader cannot be heard more often than it sends. */
 const heartbeatsLeast = 3;
 
 /** @returns an object whose `sweep` must be called several times a second */
@@ -24,13 +24,13 @@ export function createSuspicionTimeout({
 }: SuspicionTimeoutOptions): {
   sweep(): void;
 } {
-  const heard = heartbeatsLeast * setup.heartbeatMs;
+  const leastMs = heartbeatsLeast * setup.heartbeatMs;
   return {
     sweep() {
       const decided = replicated.read(suspectAfterIn);
-      const suspectAfterMs = decided === null ? setup.suspectAfterMs : Math.max(heard, decided);
+      const suspectAfterMs = decided === null ? setup.suspectAfterMs : Math.max(leastMs, decided);
       if (suspectAfterMs === replica().setup.suspectAfterMs) return;
-      input({ kind: "patience-changed", suspectAfterMs });
+      input({ kind: "timeout-changed", suspectAfterMs });
     },
   };
 }

@@ -183,10 +183,13 @@ export const shortSpec = requestSchema.extend({ name: deploymentName.optional() 
 
 /** Groups in which a client can set a single field. */
 export const groups = ["resources", "constraints", "update", "policy"] as const;
-type Said = z.input<typeof deploymentSpec>;
+type SpecInput = z.input<typeof deploymentSpec>;
 
 /** The client's fields, merged over the existing ones; `before` is undefined if there are none. */
-export function over(before: DeploymentSpec | undefined, given: Partial<Said>): Partial<Said> {
+export function over(
+  before: DeploymentSpec | undefined,
+  given: Partial<SpecInput>,
+): Partial<SpecInput> {
   const merged = groups.map((group) => [group, { ...before?.[group], ...given[group] }]);
   return { ...before, ...given, ...Object.fromEntries(merged) };
 }

@@ -25,7 +25,7 @@ import { type ChainEvent, type Handling, idle, newestFirst, onChain } from "./ta
 export { type ChainEvent, onChain };
 
 type OnChain = typeof onChain;
-type Working = TimerContext<OnChain, unknown>;
+type WriteContext = TimerContext<OnChain, unknown>;
 type Handler = {
   readonly id: string;
   readonly source: string;
@@ -74,7 +74,7 @@ export function onEvents<Of extends Fields & OnChain>(
 ): void {
   const id = `${definition.name}/${source}`;
   const timer = definition.timer(`events of ${source}`, z.null(), (c) => {
-    const tables = c as unknown as Working;
+    const tables = c as unknown as WriteContext;
     const begun = beginAt(id, tables.chainHandlers.get(id) ?? idle);
     const isDone = takeEvents(tables, { id, source, timer, byAnyone, forgets }, begun, (event) => {
       const result: unknown = handle(event, c);
@@ -90,7 +90,7 @@ export function onEvents<Of extends Fields & OnChain>(
 
 /** Wakes all handlers that have something to do. */
 export function wakeHandlers(
-  c: Pick<Working, "chainCursors" | "chainHandlers" | "at" | "now">,
+  c: Pick<WriteContext, "chainCursors" | "chainHandlers" | "at" | "now">,
 ): void {
   for (const { id, source, timer } of handlers) {
     const handling = c.chainHandlers.get(id) ?? idle;
@@ -103,7 +103,7 @@ export function wakeHandlers(
 
 /** @param reverted the events that the chain reverted, the newest first */
 export function undoEvents(
-  c: Pick<Working, "chainHandlers">,
+  c: Pick<WriteContext, "chainHandlers">,
   prefix: string,
   reverted: readonly number[],
 ): void {
@@ -143,7 +143,7 @@ export function unprocessed(
 
 /** @returns whether the handler rests, until there is more or a failed event is retried */
 function takeEvents(
-  c: Working,
+  c: WriteContext,
   { id, source, timer, byAnyone }: Handler,
   { alone, ended }: Begun,
   handle: (event: ChainEvent) => void,
@@ -185,7 +185,7 @@ function takeEvents(
   return false;
 }
 
-function shorten({ chainEvents }: Pick<Working, "chainEvents">, event: ChainEvent): void {
+function shorten({ chainEvents }: Pick<WriteContext, "chainEvents">, event: ChainEvent): void {
   const { source, nth, state } = event;
   if (state === "reverted") return;
   const args = startOf(event.args, kept.textBytes, kept.items) as ChainEvent["args"];
@@ -195,7 +195,7 @@ function shorten({ chainEvents }: Pick<Working, "chainEvents">, event: ChainEven
 }
 
 function forgetOld(
-  { chainEvents, chainHandlers }: Pick<Working, "chainEvents" | "chainHandlers">,
+  { chainEvents, chainHandlers }: Pick<WriteContext, "chainEvents" | "chainHandlers">,
   by: string,
   prefix: string,
 ): void {
@@ -215,7 +215,7 @@ function forgetOld(
 
 /** How many of its first events were deleted, and so cannot be reverted one by one. */
 export function forgottenOf(
-  { chainHandlers }: Pick<Working, "chainHandlers">,
+  { chainHandlers }: Pick<WriteContext, "chainHandlers">,
   prefix: string,
 ): number {
   const those = handlers.filter(({ source }) => source === prefix);

@@ -34,7 +34,7 @@ export const tables = {
   /** Keyed by source and member: members that differed from a quorum, and have not agreed with one since. */
   alarms: table(z.object({ block: z.int(), sinceMs: z.number() }), { guarded: true }),
 };
-type Working<Input> = ReportContext<typeof tables, Input>;
+type WriteContext<Input> = ReportContext<typeof tables, Input>;
 
 export const gone = z.object({
   source: z.string(),
@@ -48,7 +48,7 @@ const goneSeal = "gone";
 const judgedMax = 8;
 
 /** Takes one member's report, and moves the cursor if it makes a quorum. */
-export function takeSeen(c: Working<LogReport>): void {
+export function takeSeen(c: WriteContext<LogReport>): void {
   const { source: name, version, blocks, logs } = c.input;
   const seals = sealsOf(c.input);
   const cursor = c.chainCursors.get(name);
@@ -84,7 +84,7 @@ export function takeSeen(c: Working<LogReport>): void {
  *
  * @returns the events that this reverted, by `nth`; null if some of them are deleted already: then nothing changes
  */
-export function takeGone(c: Working<Gone>): readonly number[] | null {
+export function takeGone(c: WriteContext<Gone>): readonly number[] | null {
   const { source: name, version, back } = c.input;
   const cursor = c.chainCursors.get(name);
   if (cursor?.version !== version || !c.cluster.members.includes(c.member)) return [];
@@ -116,7 +116,7 @@ export function takeGone(c: Working<Gone>): readonly number[] | null {
 
 /** Stores a member's report. @returns those of the blocks that a quorum sees alike */
 function tell<Of extends { readonly block: number }>(
-  { told, member, cluster, input }: Working<LogReport | Gone>,
+  { told, member, cluster, input }: WriteContext<LogReport | Gone>,
   seals: Seals,
   blocks: readonly Of[],
 ): readonly Of[] {
@@ -132,7 +132,7 @@ function tell<Of extends { readonly block: number }>(
 }
 
 function judge(
-  { alarms, now }: Pick<Working<unknown>, "alarms" | "now">,
+  { alarms, now }: Pick<WriteContext<unknown>, "alarms" | "now">,
   who: { readonly source: string; readonly member: string },
   seals: Seals,
   agreed: Seals,
@@ -146,7 +146,7 @@ function judge(
     alarms.set(id, { block: Number(other), sinceMs: now });
 }
 
-function store(c: Working<LogReport>, logs: readonly Log[], total: number): void {
+function store(c: WriteContext<LogReport>, logs: readonly Log[], total: number): void {
   const { source: name } = c.input;
   const source = c.sources.get(name);
   const read = readerOf(source?.events ?? {});
@@ -164,7 +164,7 @@ function store(c: Working<LogReport>, logs: readonly Log[], total: number): void
 }
 
 /** Keeps fewer marks the older they are. A deep reorganisation then returns to one that is somewhat older still. */
-function thin({ marks }: Pick<Working<unknown>, "marks">, name: string, newest: number): void {
+function thin({ marks }: Pick<WriteContext<unknown>, "marks">, name: string, newest: number): void {
   let last = Number.POSITIVE_INFINITY;
   for (const [id, { block: at }] of marks.entries(`${name}/`)) {
     if (last - at < Math.floor((newest - at) / recentBlocks)) marks.delete(id);

@@ -43,19 +43,19 @@ const forget = base.timer(
   },
 );
 
-type Working = Pick<
+type WriteContext = Pick<
   TimerContext<typeof tables, unknown>,
   "sources" | "chainCursors" | "chainHandlers" | "at" | "now" | "index"
 >;
 
-export function begin(c: Working, name: string, followed: Source): void {
+export function begin(c: WriteContext, name: string, followed: Source): void {
   c.sources.set(name, followed);
   const before = { block: followed.startBlock - 1, hash: "", timestamp: 0 };
   c.chainCursors.set(name, { ...before, version: c.index, total: 0 });
 }
 
 /** @param again whether to follow it again from its first block; else its name is free once its rows are deleted */
-export function end(c: Working, source: string, { again = false } = {}): void {
+export function end(c: WriteContext, source: string, { again = false } = {}): void {
   c.chainCursors.delete(source);
   for (const [id] of c.chainHandlers.entries()) {
     if (id.endsWith(`/${source}`)) c.chainHandlers.delete(id);
@@ -64,6 +64,6 @@ export function end(c: Working, source: string, { again = false } = {}): void {
 }
 
 /** @param reverted events by their `nth` */
-export function forgetLater(c: Working, source: string, reverted: readonly number[]): void {
+export function forgetLater(c: WriteContext, source: string, reverted: readonly number[]): void {
   if (reverted.length > 0) c.at(c.now + keptMs, forget, { source, reverted: [...reverted] });
 }

@@ -13,7 +13,7 @@ export type Phase =
   | "executed"
   | "canceled";
 
-export type Knowing = Pick<
+export type PhaseContext = Pick<
   QueryContext<typeof books, unknown, unknown>,
   "balances" | "chainTime" | "expiry" | "now" | "operations" | "quorumPercent" | "tallies"
 >;
@@ -21,7 +21,7 @@ export type Knowing = Pick<
 export const noVotes: Tally = { against: "0", for: "0", abstain: "0", voters: 0 };
 
 /** A proposal with its votes, and the `quorum` that votes for it and abstentions have to reach together. */
-export function standing(c: Knowing, { operation, extendedTo, ...rest }: Proposal) {
+export function standing(c: PhaseContext, { operation, extendedTo, ...rest }: Proposal) {
   const done = operation === null ? undefined : c.operations.get(operation);
   const outcome = rest.outcome ?? done ?? null;
   const votes = c.tallies.get(rest.id) ?? noVotes;
@@ -76,7 +76,7 @@ export function keepQuorums(c: Books): void {
 }
 
 /** null until the token's and the governor's events are known. */
-function quorumNow(c: Pick<Knowing, "balances" | "quorumPercent">): string | null {
+function quorumNow(c: Pick<PhaseContext, "balances" | "quorumPercent">): string | null {
   const [supply, percent] = [BigInt(supplyIn(c)), c.quorumPercent.get()];
   return supply === 0n || percent === undefined ? null : String((supply * BigInt(percent)) / 100n);
 }

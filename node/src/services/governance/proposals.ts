@@ -8,7 +8,7 @@ import * as Hash from "ox/Hash";
 import * as Hex from "ox/Hex";
 import { z } from "../../framework/service.ts";
 import type { ChainEvent } from "../events/handlers.ts";
-import { isGoingOn, type Knowing, keepQuorums, noVotes, standing } from "./phases.ts";
+import { isGoingOn, keepQuorums, noVotes, type PhaseContext, standing } from "./phases.ts";
 import { type Books, type Proposal, type Proposed, sides } from "./tables.ts";
 
 const number = z.coerce.number();
@@ -162,7 +162,7 @@ function forget({ proposals, proposed, tallies, votes }: Books, id: string): voi
  * of the proposer with the fewest votes now, and among those of the one with the most proposals. One stake can propose
  * under many names, but its votes are only in one place at a time.
  */
-function leastMissed(c: Knowing & Pick<Books, "stakes">, all: readonly Proposal[]): Proposal {
+function leastMissed(c: PhaseContext & Pick<Books, "stakes">, all: readonly Proposal[]): Proposal {
   const newestFirst = all.toSorted((one, other) => other.startsAt - one.startsAt);
   const over = newestFirst.filter((one) => !isGoingOn(standing(c, one).phase));
   const byProposer = [...Map.groupBy(newestFirst, ({ proposer }) => proposer)].map(

@@ -8,7 +8,7 @@ import { type Chain, type QueryContext, type Service, z } from "../../framework/
 import type { ChainEvent } from "../events/handlers.ts";
 import { address } from "../signed.ts";
 import { ballotToSign } from "./ballot.ts";
-import { type Knowing, type Phase, standing } from "./phases.ts";
+import { type Phase, type PhaseContext, standing } from "./phases.ts";
 import { proposerMark } from "./proposals.ts";
 import { type books, type Proposal, sides } from "./tables.ts";
 
@@ -188,8 +188,8 @@ function withVotes<Calls>(base: Service<typeof books, Calls>) {
     );
 }
 
-type About = Working &
-  Knowing &
+type About = SignContext &
+  PhaseContext &
   Pick<QueryContext<typeof books, unknown, unknown>, "proposals"> & {
     readonly body: z.output<typeof one>;
   };
@@ -241,20 +241,20 @@ export const unknownProposal = (id: string) => ({
   detail: `there is no proposal ${id.slice(0, 80)}: GET /api/v1/governance/proposals lists them`,
 });
 
-type Working = {
+type SignContext = {
   readonly chainEvents: { entries(prefix: string): Iterable<[id: string, event: ChainEvent]> };
   readonly chain: Pick<Chain, "chainId">;
   refuse(status: number, code: string, more: Readonly<Record<string, string>>): never;
 };
 
 /** The contract's address, from its stored events. */
-function contractOf(c: Working, source: string): Hex {
+function contractOf(c: SignContext, source: string): Hex {
   for (const [, { contract }] of c.chainEvents.entries(`${source}/`)) return contract as Hex;
   const detail = `the cluster follows no contract named ${source}: \`npx dstack-cluster governance\` has it follow them`;
   return c.refuse(409, "governance.none", { detail });
 }
 
-function toSign({ chain }: Working, calls: readonly (readonly [to: Hex, data: Hex])[]) {
+function toSign({ chain }: SignContext, calls: readonly (readonly [to: Hex, data: Hex])[]) {
   const { chainId } = chain;
   return { chainId, toSign: calls.map(([to, data]) => ({ to, value: "0x0", data })) };
 }

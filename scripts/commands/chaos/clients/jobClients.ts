@@ -18,7 +18,7 @@ export type JobClients = {
 type Client = StoreClientOptions & {
   readonly market: Market;
   readonly call: ServiceClient<typeof jobs>["call"];
-  readonly told: { readonly [Name in keyof Omit<JobHistory, "books">]: JobHistory[Name][number][] };
+  readonly seen: { readonly [Name in keyof Omit<JobHistory, "books">]: JobHistory[Name][number][] };
 };
 
 type Ended = JobHistory["endings"][number];
@@ -37,14 +37,14 @@ const described = {
 
 export function startJobClients(options: StoreClientOptions): JobClients {
   const { nodes, random } = options;
-  const reported: Client["told"] = { created: [], claims: [], submissions: [], endings: [] };
+  const reported: Client["seen"] = { created: [], claims: [], submissions: [], endings: [] };
   const members = nodes.map(({ url }) => url);
   const roles = [...Array(creatorCount).fill(create), ...Array(workerCount).fill(work)];
   const clients = roles.map(async (role: (client: Client) => Promise<void>, nth) => {
     const privateKey = `0x${createHash("sha256").update(`chaos ${nth}`).digest("hex")}`;
     const market = await openMarket({ members, signer: privateKey, contract: null });
     const { call } = createClient({ members }).service<typeof jobs>();
-    await role({ ...options, random: random.fork(nth), market, call, told: reported });
+    await role({ ...options, random: random.fork(nth), market, call, seen: reported });
   });
   return {
     async settled() {
@@ -72,9 +72,9 @@ async function goOn({ random, pauseMs, signal }: Client, step: () => Promise<voi
 }
 
 async function create(client: Client): Promise<void> {
-  const { random, market, call, told } = client;
+  const { random, market, call, seen } = client;
   const own: string[] = [];
-  const ends = ({ id, status }: Ended) => void told.endings.push({ id, status });
+  const ends = ({ id, status }: Ended) => void seen.endings.push({ id, status });
   await goOn(client, async () => {
     if (random.chance(0.5)) {
       const deadline = Math.floor(Date.now() / 1_000) + random.integer(5, 60);
@@ -82,7 +82,7 @@ async function create(client: Client): Promise<void> {
       const body = { ...described, deadline, reviewSeconds };
       const { id } = await market.speak<Job>("POST /api/v1/jobs", body);
       own.push(id);
-      told.created.push({ id, creator: market.address });
+      seen.created.push({ id, creator: market.address });
     } else if (random.chance(0.1) && own.length > 0) {
       ends(await market.speak<Job>("POST /api/v1/jobs/:id/cancel", {}, { id: random.pick(own) }));
     } else {
@@ -105,7 +105,7 @@ async function create(client: Client): Promise<void> {
 }
 
 async function work(client: Client): Promise<void> {
-  const { random, market, call, told, nowNs } = client;
+  const { random, market, call, seen, nowNs } = client;
   /** Claims that the worker has abandoned. */
   const left: Holding[] = [];
   const speak = <Answer>(act: string, id: string, body: object = {}) =>
@@ -114,7 +114,7 @@ async function work(client: Client): Promise<void> {
   async function submit({ job, fence }: Holding): Promise<void> {
     const invoked = nowNs();
     await speak("complete", job, { fence, result: [], exitCode: 0 });
-    told.submissions.push({ job, fence, invoked, returned: nowNs() });
+    seen.submissions.push({ job, fence, invoked, returned: nowNs() });
   }
 
   await market.speak("POST /api/v1/workers/register", { capabilities }).catch(() => undefined);
@@ -128,7 +128,7 @@ async function work(client: Client): Promise<void> {
     const invoked = nowNs();
     const { fence } = await speak<{ readonly fence: number }>("claim", id);
     const held = { job: id, fence, invoked, returned: nowNs() };
-    told.claims.push(held);
+    seen.claims.push(held);
     if (random.chance(0.8)) await speak("heartbeat", id, { fence, state: "running" });
     const drawn = random.float();
     if (drawn < 0.7) return submit(held);

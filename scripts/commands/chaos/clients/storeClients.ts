@@ -101,8 +101,8 @@ export function startStoreClients(options: StoreClientOptions): StoreClients {
       over.abort();
       await Promise.all(watching);
       const { operations, refused, leases } = running;
-      const { told, wrong } = changes;
-      return { prefix, operations, refused, leases, told, wrong, untold: rest.untold };
+      const { observed, wrong } = changes;
+      return { prefix, operations, refused, leases, observed, wrong, untold: rest.untold };
     },
   };
 }

@@ -31,7 +31,7 @@ export type Follower = {
 export type Changes = {
   follow(name: string, after: number): Follower;
   /** By revision, ascending. */
-  readonly told: ReadonlyMap<number, SeenChanges>;
+  readonly observed: ReadonlyMap<number, SeenChanges>;
   readonly wrong: readonly string[];
 };
 
@@ -48,7 +48,7 @@ export function createChanges(): Changes {
   }
 
   return {
-    told: reported,
+    observed: reported,
     wrong,
     follow(name, after) {
       let seen = after;

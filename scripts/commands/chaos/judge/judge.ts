@@ -61,7 +61,7 @@ export function judge(evidence: Evidence): Judgement {
       `${store.operations.length} transactions`,
       transactionsFit(store),
     ],
-    ["watches tell each revision once", `${store.told.size} revisions`, watchesTell(store)],
+    ["watches tell each revision once", `${store.observed.size} revisions`, watchesTell(store)],
     ["leases keep their time, and end at once", `${store.leases.length} leases`, leasesKept(store)],
     [
       "a service's changes have one history",

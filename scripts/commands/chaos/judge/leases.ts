@@ -12,11 +12,11 @@ export type Lease = {
 /** @param endedBy the time by which a lease that nobody renews must have ended */
 export function brokenLeases(
   leases: readonly Lease[],
-  { told }: Pick<Changes, "told">,
+  { observed }: Pick<Changes, "observed">,
   endedBy: number,
 ): readonly string[] {
   const ends = new Map<string, number>();
-  for (const [revision, { changes }] of told) {
+  for (const [revision, { changes }] of observed) {
     for (const { key, value } of changes) if (value === null) ends.set(key, revision);
   }
   return leases.flatMap(({ name, keys, keptUntil }) => {
@@ -25,7 +25,7 @@ export function brokenLeases(
       return [
         `the keys of ${name} went at ${[first, ...others].map((end) => end ?? "never").join(" and ")}`,
       ];
-    const end = told.get(first ?? 0);
+    const end = observed.get(first ?? 0);
     if (end === undefined) return keptUntil < endedBy ? [`${name} never ended`] : [];
     const early = keptUntil - end.at;
     return early > 0 ? [`${name} ended ${early} too early, at revision ${first}`] : [];

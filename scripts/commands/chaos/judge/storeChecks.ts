@@ -9,9 +9,9 @@ import { brokenLeases } from "./leases.ts";
 import { faultsIn } from "./storeHistory.ts";
 
 export function transactionsFit(store: StoreEvidence): Findings {
-  const { untold, told, operations } = store;
+  const { untold, observed, operations } = store;
   if (untold === null) return onlyViolations(faultsIn(store));
-  const last = Math.max(0, ...told.keys());
+  const last = Math.max(0, ...observed.keys());
   const seen = operations.filter(({ output }) => (output?.revision ?? 0) <= last);
   const unseenCount = operations.length - seen.length;
   return {

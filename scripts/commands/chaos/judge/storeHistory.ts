@@ -34,23 +34,29 @@ export type StoreHistory = {
   readonly operations: readonly StoreOperation[];
   /** Ids of the transactions that were refused for good. */
   readonly refused: ReadonlySet<string>;
-  readonly told: Changes["told"];
+  readonly observed: Changes["observed"];
 };
 
 type State = Map<string, Held>;
 
 /** @returns contradictions to a single copy of the store */
-export function faultsIn({ prefix, operations, refused, told }: StoreHistory): readonly string[] {
+export function faultsIn({
+  prefix,
+  operations,
+  refused,
+  observed,
+}: StoreHistory): readonly string[] {
   const wrong: string[] = [];
   const made = new Map(operations.map((operation) => [operation.input.id, operation]));
   const answered = Map.groupBy(operations, ({ output }) => output?.revision ?? null);
   const wroteAt = new Map<string, number>();
   const state: State = new Map();
-  const revisions = [...told.keys()].sort((a, b) => a - b);
+  const revisions = [...observed.keys()].sort((a, b) => a - b);
 
   for (const revision of revisions) {
     const before: State = new Map(state);
-    const changes = told.get(revision)?.changes.filter(({ key }) => key.startsWith(prefix)) ?? [];
+    const changes =
+      observed.get(revision)?.changes.filter(({ key }) => key.startsWith(prefix)) ?? [];
     for (const { key, value } of changes) {
       if (value === null) state.delete(key);
       else state.set(key, { key, value, modRevision: revision });

@@ -27,7 +27,7 @@ export function writeReport(folder: string, report: Report): object {
     notes,
   };
   writeFileSync(join(folder, "report.json"), `${JSON.stringify(content, null, 2)}\n`);
-  const changes = [...store.told].map(([revision, seen]) => ({ revision, ...seen }));
+  const changes = [...store.observed].map(([revision, seen]) => ({ revision, ...seen }));
   const lines = {
     history: operations,
     transactions: store.operations,

@@ -57,7 +57,7 @@ test("2.4 the vote of a member whose boot is refused counts", () => {
   const { kind: _, ...signed } = asked ?? expect.unreachable("expected a vote of C's");
   const vote = { kind: "no-confidence", ...signed, signature: "0x00" } as const;
   cluster.take(b, { kind: "received", from: c, message: vote });
-  expect(cluster.replica(b).suspicion.votes.get(c.member)?.said).toEqual(vote);
+  expect(cluster.replica(b).suspicion.votes.get(c.member)?.message).toEqual(vote);
 });
 
 test("11.11 a member is not removed for a boot that speaks for it no more", () => {

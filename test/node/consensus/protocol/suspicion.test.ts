@@ -37,7 +37,7 @@ test("8.1 a member suspects a leader of which it has heard no append for SUSPECT
 });
 
 test("8.14 what the cluster has decided counts in place of SUSPECT_AFTER_MS", () => {
-  const changed = { kind: "patience-changed", suspectAfterMs: 5_000 } as const;
+  const changed = { kind: "timeout-changed", suspectAfterMs: 5_000 } as const;
   const patient = step(following, changed).replica;
   expect(votesAt(patient, 5_000)).toBe(0);
   expect(votesAt(patient, 5_001)).toBe(1);

@@ -59,9 +59,9 @@ function nodeWith(given: unknown, firstIndex = 1) {
 
 async function find(
   quoted: BootKey,
-  { node = nodeWith(receipt).node, said = everyone(quoted), of = member } = {},
+  { node = nodeWith(receipt).node, rosters = everyone(quoted), of = member } = {},
 ) {
-  return bootKeyFinding({ member: of, quoted, cluster: onChain, said, lastIndex: 2_500, node });
+  return bootKeyFinding({ member: of, quoted, cluster: onChain, rosters, lastIndex: 2_500, node });
 }
 
 /** The answers of all three members. */
@@ -87,8 +87,8 @@ test("another one counts by the receipt of the entry that names it", async () =>
 });
 
 test("a boot key that a quorum of the members does not name fails", async () => {
-  const said = [membersSaid(), membersSaid(), membersSaid({ 5: rejoined })];
-  expect(await find(rejoined, { said })).toMatchObject({
+  const rosters = [membersSaid(), membersSaid(), membersSaid({ 5: rejoined })];
+  expect(await find(rejoined, { rosters })).toMatchObject({
     result: "failed",
     expected: bootKeyOf(5),
     actual: `${rejoined}; 1 of 3 members that answered say so`,
@@ -105,14 +105,14 @@ test("a member that lies has one voice, not as many as it has rows", async () =>
   // The lying member itself passes, because rows of pending nodes are not compared with the contract's members.
   const own = rosterFindings(liar, { status: answer(statusBy(0)), members: answer(lie) }, onChain);
   expect(own.map(({ result }) => result)).not.toContain("failed");
-  for (const said of [lie, [...forged, ...forged, ...rows]]) {
-    const found = await find(rejoined, { said: [said, rows, rows] });
+  for (const rosters of [lie, [...forged, ...forged, ...rows]]) {
+    const found = await find(rejoined, { rosters: [rosters, rows, rows] });
     expect(found).toMatchObject({ result: "failed", expected: bootKeyOf(5) });
   }
 });
 
 test("too few members that answer are no quorum, even if they agree", async () => {
-  const failed = await find(bootKeyOf(5), { said: everyone(bootKeyOf(5)).slice(1, 2) });
+  const failed = await find(bootKeyOf(5), { rosters: everyone(bootKeyOf(5)).slice(1, 2) });
   expect(failed).toMatchObject({ result: "failed", expected: "one that 2 members name" });
 });
 

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import type { MemberRecord } from "../../../../node/src/runtime/ports.ts";
 import type { MembersAnswer, StatusAnswer } from "../../../../scripts/commands/verify/node.ts";
-import { rosterFindings, type Said } from "../../../../scripts/commands/verify/roster.ts";
+import { type NodeAnswers, rosterFindings } from "../../../../scripts/commands/verify/roster.ts";
 import { addressIn } from "../../../support/signedCheckpoints.ts";
 import { membersSaid, onChain, records, statusBy, stranger } from "./samples.ts";
 
@@ -9,7 +9,7 @@ const [record] = records as readonly [MemberRecord];
 const answer = <Value>(value: Value) => ({ kind: "answer", value }) as const;
 const none = { kind: "none", reason: "no answer in 10 ms" } as const;
 
-function find(said: Partial<Said>, change: Partial<MemberRecord> = {}) {
+function find(said: Partial<NodeAnswers>, change: Partial<MemberRecord> = {}) {
   const whole = { status: answer(statusBy(0)), members: answer(membersSaid()), ...said };
   return rosterFindings({ ...record, ...change }, whole, onChain);
 }

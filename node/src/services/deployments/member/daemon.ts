@@ -132,13 +132,13 @@ function createVoice(at: MemberContext, report: SignReport, boot: Boot) {
   const saying = oneAtATime(at, "the cluster does not hear how this member's containers are");
   let [sentNth, sentMs] = [0, Number.NEGATIVE_INFINITY];
   /** The last sign of life that the cluster has, and when it was sent. From then on this member may be cut off. */
-  let heard = { nth: 0, atMs: Number.NEGATIVE_INFINITY };
+  let lastAccepted = { nth: 0, atMs: Number.NEGATIVE_INFINITY };
   return {
-    heardAtMs: () => heard.atMs,
+    heardAtMs: () => lastAccepted.atMs,
     /** Whether this member's view of the cluster is at least as new as its own last report. */
     isHeardIn(self: Member | undefined): boolean {
       const [beatBoot, nth] = self?.beat.split("/") ?? [];
-      return heard.nth > 0 && beatBoot === boot.id && Number(nth) >= heard.nth;
+      return lastAccepted.nth > 0 && beatBoot === boot.id && Number(nth) >= lastAccepted.nth;
     },
     say(sign: Omit<Sign, "beat">, { self, isBusy }: Pick<View, "self" | "isBusy">): void {
       const { replicas, images, silent, gone, capacity, sealed, reason } = sign;
@@ -154,7 +154,7 @@ function createVoice(at: MemberContext, report: SignReport, boot: Boot) {
         const sent = { nth: sentNth + 1, atMs: nowMs() };
         [sentNth, sentMs] = [sent.nth, sent.atMs];
         await at.report(report, { ...sign, beat: `${boot.id}/${sent.nth}` });
-        heard = sent;
+        lastAccepted = sent;
       });
     },
   };

@@ -12,7 +12,7 @@ const lentShare = 0.8;
 
 const infoShape = z.object({ NCPU: z.number().positive(), MemTotal: z.number().positive() });
 
-type Whose = {
+type MemberIdentity = {
   readonly endpoint: string;
   /** On this member's disk. */
   readonly folder: string;
@@ -21,7 +21,7 @@ type Whose = {
 /** @param socket the engine's @throws EngineError while it does not answer */
 export async function findWorkloadHost(
   socket: string,
-  { endpoint, folder }: Whose,
+  { endpoint, folder }: MemberIdentity,
 ): Promise<{ readonly workloadHost: WorkloadHost; readonly capacity: Capacity }> {
   const engine = engineAt(socket);
   const info = infoShape.safeParse(await engine.json("GET", "/info"));

@@ -37,9 +37,9 @@ const beginMs = 2_000;
 export const unusedMs = 10_000;
 const engineSilenceMsMax = 5_000;
 
-/** @param socket the engine's @param label on this member's containers @param heard by `nowMs` */
-async function guard(socket: string, label: string, heard: string): Promise<void> {
-  let heardAtMs = Math.min(Number(heard), nowMs());
+/** @param socket the engine's @param label on this member's containers @param heardAtText by `nowMs` */
+async function guard(socket: string, label: string, heardAtText: string): Promise<void> {
+  let heardAtMs = Math.min(Number(heardAtText), nowMs());
   let askedAtMs = nowMs();
   /** Why it may miss containers; null if it sees all of them. */
   let problem: string | null = null;
@@ -86,5 +86,5 @@ async function endThoseAlone(
   return guarded.length;
 }
 
-const [, , givenRole, socket = "", label = "", heard = ""] = process.argv;
-if (givenRole === role) await guard(socket, label, heard);
+const [, , givenRole, socket = "", label = "", heardAtText = ""] = process.argv;
+if (givenRole === role) await guard(socket, label, heardAtText);

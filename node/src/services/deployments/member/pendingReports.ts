@@ -2,16 +2,16 @@
 import type { Replica, Sign } from "../tables.ts";
 import type { Boot } from "./boot.ts";
 import type { Keeper } from "./replica.ts";
-import type { Said } from "./watch.ts";
+import type { ReplicaReport } from "./watch.ts";
 
 /** @param own by `NAME/ID`, like `keepers` */
 export function pendingReports(
-  keepers: ReadonlyMap<string, Pick<Keeper, "said" | "isGone" | "wasHere">>,
+  keepers: ReadonlyMap<string, Pick<Keeper, "report" | "isGone" | "wasHere">>,
   own: ReadonlyMap<string, Replica>,
   boot: Pick<Boot, "mayRunElsewhere">,
 ): Pick<Sign, "replicas" | "gone"> {
   const gone: string[] = [];
-  const changed: [string, Said][] = [];
+  const changed: [string, ReplicaReport][] = [];
   for (const [place, keeper] of keepers) {
     const row = own.get(place);
     if (row === undefined) continue;
@@ -19,7 +19,7 @@ export function pendingReports(
       gone.push(place);
       continue;
     }
-    const { state, reason, exitCode, restarts, urls } = keeper.said();
+    const { state, reason, exitCode, restarts, urls } = keeper.report();
     const isSame =
       row.state === state &&
       row.reason === reason &&
@@ -46,7 +46,7 @@ export function pendingWithoutEngine(
   const gone = all
     .filter(([, replica]) => replica.stopAfterDisconnectMs === null)
     .map(([place]) => place);
-  const waiting = all.flatMap(([place, replica]): [string, Said][] => {
+  const waiting = all.flatMap(([place, replica]): [string, ReplicaReport][] => {
     const { stopAfterDisconnectMs, exitCode, restarts } = replica;
     if (stopAfterDisconnectMs === null || (replica.state === "exited" && replica.reason === reason))
       return [];

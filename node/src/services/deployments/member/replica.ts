@@ -23,7 +23,7 @@ import {
 import { EngineError } from "./engine.ts";
 import { bringImage } from "./image.ts";
 import type { Guarded } from "./startGuard.ts";
-import { type Said, watch } from "./watch.ts";
+import { type ReplicaReport, watch } from "./watch.ts";
 import { type Asking, openWorkloadSocket, type WorkloadSocket } from "./workloadSocket.ts";
 
 export type Keeping = {
@@ -43,7 +43,7 @@ export type Keeping = {
 
 export type Keeper = {
   /** Its present state. */
-  said(): Said;
+  report(): ReplicaReport;
   /** @param isHurried this member may be cut off, so there is no time for clients to go elsewhere */
   stop(isHurried: boolean): void;
   /** Whether nothing is left of it here. */
@@ -59,7 +59,7 @@ type Life = Keeping & {
   readonly replica: Replica;
   /** Aborted when the replica is to end. */
   readonly signal: AbortSignal;
-  say(state: State, details?: Partial<Said>): void;
+  say(state: State, details?: Partial<ReplicaReport>): void;
   /** null if it has no container here. */
   find(): Promise<Container | null>;
   /** Call it before creating a container. @throws the reason of `signal` if another boot has begun the replica */
@@ -88,7 +88,7 @@ export function keepReplica(
 ): Keeper {
   const stopping = new AbortController();
   const { signal } = stopping;
-  let reported: Said = { ...replica };
+  let reported: ReplicaReport = { ...replica };
   let [isGone, isHurried, wasHere] = [false, false, false];
   let why: string | null = null;
   const place = `${replica.deployment}/${replica.id}`;
@@ -131,7 +131,7 @@ export function keepReplica(
 
   live().catch((error) => life.say("exited", { reason: reasonOf(error) }));
   return {
-    said: () => reported,
+    report: () => reported,
     isGone: () => isGone,
     wasHere: () => wasHere,
     stop(hurried) {
@@ -153,7 +153,7 @@ export const shortened = (reason: string): string =>
 async function runWithSocket(
   life: Life,
   deployment: Deployment,
-  reported: () => Said,
+  reported: () => ReplicaReport,
 ): Promise<WorkloadSocket | null> {
   const { replica, signal, folder, at } = life;
   const { image, spec, name } = deployment;
@@ -185,7 +185,11 @@ async function opened(
   return null;
 }
 
-async function keepUp(life: Life, deployment: Deployment, reported: () => Said): Promise<void> {
+async function keepUp(
+  life: Life,
+  deployment: Deployment,
+  reported: () => ReplicaReport,
+): Promise<void> {
   const { signal, say } = life;
   // A finished task stays finished, even if its container was lost.
   if (isDone(life.replica, deployment.spec)) return;

@@ -13,12 +13,12 @@ import {
 } from "./containers.ts";
 import { checkOf } from "./health.ts";
 
-export type Said = Pick<Replica, "state" | "reason" | "exitCode" | "restarts" | "urls">;
+export type ReplicaReport = Pick<Replica, "state" | "reason" | "exitCode" | "restarts" | "urls">;
 type Watching = {
   readonly workloadHost: WorkloadHost;
   /** Aborted when the replica is to end. */
   readonly signal: AbortSignal;
-  say(state: State, details?: Partial<Said>): void;
+  say(state: State, details?: Partial<ReplicaReport>): void;
 };
 
 const lookMs = 1_000;

@@ -4,7 +4,7 @@ import { milli } from "./room.ts";
 
 type Requirement = {
   /** Ends the sentence "nobody …". */
-  readonly said: string;
+  readonly description: string;
   readonly isMet: (worker: Worker) => boolean;
 };
 
@@ -22,43 +22,43 @@ export function ableTo<Host extends { readonly worker: Worker }>(
 function requirementsOf(job: Job): readonly Requirement[] {
   const { needs, provider, minReputation, gpuModel, vramMb, avoid, reward } = job;
   const all: readonly (Requirement & { readonly isAsked: boolean })[] = [
-    { isAsked: true, said: `runs ${job.kind}`, isMet: (worker) => worker[job.kind] },
+    { isAsked: true, description: `runs ${job.kind}`, isMet: (worker) => worker[job.kind] },
     {
       isAsked: provider !== null,
-      said: `is ${provider}`,
+      description: `is ${provider}`,
       isMet: ({ address }) => address === provider,
     },
-    { isAsked: job.verifiedOnly, said: "is verified", isMet: ({ verified }) => verified },
+    { isAsked: job.verifiedOnly, description: "is verified", isMet: ({ verified }) => verified },
     {
       isAsked: minReputation > 0,
-      said: `has a reputation of ${minReputation}`,
+      description: `has a reputation of ${minReputation}`,
       isMet: ({ reputation }) => reputation >= minReputation,
     },
     {
       isAsked: gpuModel !== null,
-      said: `has the GPU ${gpuModel}`,
+      description: `has the GPU ${gpuModel}`,
       isMet: (worker) => worker.gpuModel === gpuModel,
     },
     {
       isAsked: vramMb > 0,
-      said: `has ${vramMb} MB of VRAM free`,
+      description: `has ${vramMb} MB of VRAM free`,
       isMet: (worker) => worker.vramMb >= vramMb,
     },
     {
       isAsked: needs.cpu > 0,
-      said: `has ${needs.cpu} CPUs`,
+      description: `has ${needs.cpu} CPUs`,
       isMet: ({ total }) => milli(total.cpu) >= milli(needs.cpu),
     },
     {
       isAsked: needs.memoryMb > 0,
-      said: `has ${needs.memoryMb} MB of memory`,
+      description: `has ${needs.memoryMb} MB of memory`,
       isMet: ({ total }) => total.memoryMb >= needs.memoryMb,
     },
-    { isAsked: job.network, said: "lends its network", isMet: ({ network }) => network },
-    { isAsked: true, said: "does it for its reward", isMet: ({ price }) => price <= reward },
+    { isAsked: job.network, description: "lends its network", isMet: ({ network }) => network },
+    { isAsked: true, description: "does it for its reward", isMet: ({ price }) => price <= reward },
     {
       isAsked: avoid.length > 0,
-      said: "has not had a turn at it",
+      description: "has not had a turn at it",
       isMet: ({ address }) => !avoid.includes(address),
     },
   ];
@@ -77,5 +77,5 @@ function whyNobody(
     const isSomebody = hosts.some(({ worker }) => others.every(({ isMet }) => isMet(worker)));
     if (!isSomebody) named = others;
   }
-  return `nobody ${named.map(({ said }) => said).join(" and ")}`;
+  return `nobody ${named.map(({ description }) => description).join(" and ")}`;
 }

@@ -24,8 +24,9 @@ test("what another boot has begun is gone once that one is surely over, and what
   let nowMs = 0;
   const boot = createBoot(() => nowMs);
   const goneOf = (its: Partial<Replica>, wasHere = false) => {
-    const said = () => ({ state: "stopping", reason: null, exitCode: null, restarts: 0 }) as never;
-    const keepers = new Map([["web/1-0", { said, isGone: () => true, wasHere: () => wasHere }]]);
+    const report = () =>
+      ({ state: "stopping", reason: null, exitCode: null, restarts: 0 }) as never;
+    const keepers = new Map([["web/1-0", { report, isGone: () => true, wasHere: () => wasHere }]]);
     return pendingReports(keepers, new Map([["web/1-0", row(its)]]), boot).gone.length;
   };
   boot.look(heardSince(1));

@@ -91,7 +91,7 @@ export const good: Evidence = {
     operations: [],
     refused: new Set(),
     leases: [],
-    told: new Map(),
+    observed: new Map(),
     wrong: [],
     untold: null,
   },

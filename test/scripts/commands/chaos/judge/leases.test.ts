@@ -7,8 +7,8 @@ const gone = (...keys: readonly string[]): readonly Change[] =>
 const lease = { name: "lease 1", keys: ["a", "b"], keptUntil: 100 };
 /** @param ends for each revision: when the watch reported it, and the deleted keys */
 const broken = (ends: readonly (readonly [at: number, changes: readonly Change[]])[]) => {
-  const told = new Map(ends.map(([at, changes], nth) => [nth + 2, { at, changes }]));
-  return brokenLeases([lease], { told }, 200);
+  const observed = new Map(ends.map(([at, changes], nth) => [nth + 2, { at, changes }]));
+  return brokenLeases([lease], { observed }, 200);
 };
 
 test("a lease that ends in its time, at once, is right", () => {

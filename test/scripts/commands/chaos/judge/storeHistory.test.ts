@@ -48,7 +48,7 @@ const good: StoreHistory = {
   prefix: "k/",
   operations: [first, second, reading],
   refused: new Set(["never"]),
-  told: new Map([
+  observed: new Map([
     [2, { at: 0, changes: [put("k/a", "first"), put("k/b", "first")] }],
     [3, { at: 0, changes: [{ key: "k/b", value: null }, put("k/a", "second")] }],
     [4, { at: 0, changes: [put("counter", "7")] }],
@@ -63,7 +63,7 @@ const answering = (to: StoreOperation, output: Partial<StoreOperation["output"]>
 });
 const telling = (revision: number, changes: readonly Change[]) => ({
   ...good,
-  told: new Map([...good.told, [revision, { at: 0, changes }]]),
+  observed: new Map([...good.observed, [revision, { at: 0, changes }]]),
 });
 
 test("what one copy could have shown is right", () => {
@@ -72,7 +72,10 @@ test("what one copy could have shown is right", () => {
 
 test("an answer that is older than what was known before it was asked for is found", () => {
   const stale = { revision: 1, succeeded: true, held: [] };
-  const wrong = faultsIn({ ...answering(reading, stale), told: new Map([...telling(1, []).told]) });
+  const wrong = faultsIn({
+    ...answering(reading, stale),
+    observed: new Map([...telling(1, []).observed]),
+  });
   expect(wrong).toEqual(["first (to 2) ended before reading (from 1) began"]);
 });
 
