@@ -1,5 +1,7 @@
 /** Formats deployments for people. */
+
 import { columns } from "../../lib/columns.ts";
+import { shellWord } from "../../lib/shellWord.ts";
 import type { Cluster } from "./open.ts";
 import { isDone, memberName, type Named, type Replica, type Shown } from "./wait.ts";
 
@@ -38,9 +40,17 @@ export function textOf(shown: Shown): string {
     name,
     `healthy: ${healthyOf(shown)}`,
     `image: ${image ?? `${spec.image}, which is looked for`}`,
+    ...programOf(spec),
     ...(waiting === null ? [] : [`waiting: ${waiting}`]),
     ...(rows.length === 0 ? [] : ["", ...columns([head, ...rows])]),
   ].join("\n");
+}
+
+/** What runs, unless the image alone decides that. */
+function programOf({ entrypoint = [], command }: Shown["spec"]): readonly string[] {
+  const words = [...entrypoint, ...command].map(shellWord).join(" ");
+  if (entrypoint.length > 0) return [`runs: ${words}`];
+  return command.length > 0 ? [`runs: the image's entrypoint, if it has one, with ${words}`] : [];
 }
 
 /** In the console's words. */

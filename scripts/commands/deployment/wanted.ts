@@ -9,6 +9,7 @@ import { cores, variable } from "../../lib/arguments.ts";
 import { UsageError } from "../../lib/command.ts";
 import { readGivenText } from "../../lib/givenFile.ts";
 import { readJson } from "../../lib/readJson.ts";
+import { shellWords } from "../../lib/shellWord.ts";
 import { wholeNumber } from "../../lib/wholeNumber.ts";
 
 /** The body of `POST /deploy`. The service knows the defaults. */
@@ -35,6 +36,8 @@ export type Given = {
   readonly memory?: number;
   readonly egress?: boolean;
   readonly writable?: readonly string[];
+  readonly executable?: readonly string[];
+  readonly entrypoint?: readonly string[];
   readonly capability?: readonly string[];
   readonly command?: readonly string[];
   readonly atMostOnce?: boolean;
@@ -55,13 +58,23 @@ export function withSpec(command: Command): Command {
     .option("--port <port>", "such as 8000, or 8080:8000 for 8080 at each member; repeatable", port)
     .option("--env <name=value>", "a variable; a name alone: as it is set here; repeatable", vars)
     .option("--secret <name=value>", "likewise, and nobody but members can read it", vars)
-    .option("--health <check>", "http:8000/path, tcp:8000 or exec:COMMAND", health)
+    .option(
+      "--health <check>",
+      "http:8000/path, http://HOST:8000/path to send that host's name, tcp:8000, or exec:COMMAND with quotes as in a shell",
+      health,
+    )
     .option("--cpu <cores>", "each may use so much", cores)
     .option("--memory <megabytes>", "and so much", (text) => wholeNumber(text, 6, 999_999))
     .option("--egress", "may open connections to the world")
     .option("--writable <folder>", "that it may write to, in memory; repeatable", listed)
+    .option("--executable <folder>", "likewise, and it may run what is there; repeatable", listed)
     .option("--capability <name>", "such as SETUID; repeatable", listed)
-    .option("--command <text>", "an argument, in place of the image's own; repeatable", listed)
+    .option("--entrypoint <program>", "in place of the image's entrypoint; repeatable", listed)
+    .option(
+      "--command <text>",
+      "an argument for the entrypoint, in place of the image's; repeatable",
+      listed,
+    )
     .option("--at-most-once", "never two at a time, whatever fails")
     .addOption(
       new Option("--restart <when>", "always, on-failure, or never: a task that runs once").choices(
@@ -77,12 +90,12 @@ const vars = (text: string, before: Env = {}): Env => variable(text, before);
 export async function wantedOf(image: string | undefined, given: Given): Promise<Wanted> {
   const { file, name, secret = {}, cpu, memory, port, capability, ...rest } = given;
   const { replicas, env, health, egress, writable, command, registryAuth } = rest;
-  const { atMostOnce, restart } = rest;
+  const { atMostOnce, restart, entrypoint, executable } = rest;
   const before = file === undefined ? {} : specIn(file);
   const flags = {
     ...before,
     ...withoutUndefined({ image, name, replicas, env, health, egress, writable, command }),
-    ...withoutUndefined({ ports: port, capabilities: capability }),
+    ...withoutUndefined({ ports: port, capabilities: capability, entrypoint, executable }),
     ...group("resources", before.resources, withoutUndefined({ cpu, memoryMb: memory })),
     ...group("policy", before.policy, withoutUndefined({ atMostOnce, restart })),
   };
@@ -123,12 +136,20 @@ export function readPort(text: string): Port {
 }
 
 function health(text: string): object {
-  const [, http, path = "/", tcp, command] =
-    /^(?:http:(\d+)(\/.*)?|tcp:(\d+)|exec:(.+))$/.exec(text) ?? [];
-  if (http !== undefined) return { kind: "http", port: Number(http), path };
+  const [, host, http, path = "/", tcp, command] =
+    /^(?:http:(?:\/\/([^/:]+):)?(\d+)(\/.*)?|tcp:(\d+)|exec:(.+))$/s.exec(text) ?? [];
+  if (http !== undefined) return { kind: "http", port: Number(http), path, ...(host && { host }) };
   if (tcp !== undefined) return { kind: "tcp", port: Number(tcp) };
-  if (command !== undefined) return { kind: "exec", command: command.trim().split(/\s+/) };
+  if (command !== undefined) return { kind: "exec", command: commandOf(command) };
   throw new InvalidArgumentError("Expected such as http:8000/path, tcp:8000 or exec:COMMAND.");
+}
+
+function commandOf(text: string): readonly string[] {
+  const words = shellWords(text);
+  if (words !== null) return words;
+  throw new InvalidArgumentError(
+    "Expected one command with closed quotes. For |, &&, ; or >, write exec:sh -c '…'.",
+  );
 }
 
 /** The login itself is never on the command line, which others on this machine can see. */

@@ -33,6 +33,7 @@ const answerOf = async (url: string) => (await fetch(url)).text();
 beforeAll(async () => {
   const dockerfile = `FROM debian:bookworm-slim
     COPY server.pl /
+    ENTRYPOINT ["env"]
     CMD ["perl", "/server.pl"]`;
   [members, image] = await Promise.all([openMembers(), buildImage(dockerfile)]);
   strangers = await Promise.all([
@@ -159,4 +160,22 @@ test("what is removed leaves nothing behind, and strangers are as they were", as
   }
   const running = (await docker(["ps", "--no-trunc", "--format", "{{.ID}}"])).split("\n");
   expect(running).toEqual(expect.arrayContaining([...strangers]));
+});
+
+test("an entrypoint replaces the image's, and programs run only in the folders that allow it", async () => {
+  const name = unique("task");
+  const script = "for d in /tmp /data /opt/lib; do cp /bin/true $d; $d/true 2>&-; echo $d $?; done";
+  await members.ask("POST", "/deploy", {
+    name,
+    // Its own entrypoint would refuse these arguments.
+    image,
+    entrypoint: ["bash"],
+    command: ["-c", script],
+    writable: ["/data"],
+    executable: ["/opt/lib"],
+    policy: { restart: "never" },
+  });
+  await expect.poll(async () => (await members.show(name)).replicas[0]?.exitCode, patience).toBe(0);
+  const [container = ""] = await containersOf(name);
+  expect(await docker(["logs", container])).toBe("/tmp 126\n/data 126\n/opt/lib 0\n");
 });

@@ -22,6 +22,9 @@ const target = z
   .string()
   .max(4_096)
   .regex(/^\/[\x21-\x7e]*$/, "expected a path without spaces, such as /health");
+const hostName = z
+  .string()
+  .regex(/^[\w.-]{1,253}(:\d{1,5})?$/, "expected a host's name, such as shop.example");
 const word = z.string().regex(/^[^\0]*$/, "expected no NUL");
 const listed = <Item extends z.ZodType>(item: Item, most = 64) => z.array(item).max(most);
 
@@ -40,7 +43,14 @@ const often = {
 };
 const health = z.discriminatedUnion("kind", [
   /** `GET` has to return a status from 200 to 399. */
-  z.strictObject({ kind: z.literal("http"), port, path: target.default("/"), ...often }),
+  z.strictObject({
+    kind: z.literal("http"),
+    port,
+    path: target.default("/"),
+    /** The header `Host`, for a server that answers only to its own name. */
+    host: hostName.optional(),
+    ...often,
+  }),
   z.strictObject({ kind: z.literal("tcp"), port, ...often }),
   /** A command inside the container, which has to exit with 0. */
   z.strictObject({ kind: z.literal("exec"), command: listed(word).min(1), ...often }),
@@ -58,7 +68,12 @@ const specBytesMax = 131_072;
 const enginesFiles = ["/etc/hosts", "/etc/hostname", "/etc/resolv.conf"];
 const expectedImage = "expected an image, such as nginx@sha256:… or nginx:1.29";
 
-/** Defines a replica's container. If it changes, the containers are replaced. */
+/**
+ * Defines a replica's container. If it changes, the containers are replaced.
+ *
+ * A field that is added to a release is optional and has no default. So deployments without it keep their stored
+ * bytes and their `templateHash`, and members of that release can read them.
+ */
 const template = {
   image: z
     .string({ error: expectedImage })
@@ -67,8 +82,10 @@ const template = {
       /^(sha256:[0-9a-f]{64}|[a-z0-9][\w.-]*(:\d{1,5}(?=\/))?(\/[a-z0-9][\w.-]*)*(:\w[\w.-]{0,127})?(@sha256:[0-9a-f]{64})?)$/,
       expectedImage,
     ),
-  /** Replaces the image's own command. */
+  /** Replaces the image's own command, which its entrypoint gets as arguments. */
   command: listed(word.max(16_384)).default([]),
+  /** Replaces the image's entrypoint, and then its command is dropped too. Empty: the image's own. */
+  entrypoint: listed(word.max(16_384)).optional(),
   env: z
     .record(z.string().regex(/^[^=\0]+$/, "expected a name without = and NUL"), word.max(65_536))
     .refine((env) => Object.keys(env).length <= variablesMax, `expected at most ${variablesMax}`)
@@ -87,6 +104,8 @@ const template = {
     .prefault({}),
   /** Folders that it may write to. They are in memory, count towards its limit, and are lost with the container. */
   writable: listed(folder).default([]),
+  /** Like `writable`, but programs and libraries in them may be run. It may name `/tmp`. */
+  executable: listed(folder).optional(),
   capabilities: listed(capability).default([]),
   health: health.nullable().default(null),
 };
@@ -148,23 +167,26 @@ const bytesIn = (value: unknown): number => Buffer.byteLength(JSON.stringify(val
 
 /** Adds an issue for combinations that can never work, even if each part is valid. */
 function requirePossible(wanted: DeploymentSpec, { addIssue }: z.RefinementCtx): void {
-  const { replicas, policy, ports, health, command, writable } = wanted;
+  const { replicas, policy, ports, health, command, entrypoint = [] } = wanted;
   const refuse = (path: string, message: string) =>
     addIssue({ code: "custom", path: path === "" ? [] : path.split("."), message });
   const requireAtMost = (most: number, path: string, bytes: number) => {
     if (bytes > most) refuse(path, `expected at most ${most} bytes of JSON in all, got ${bytes}`);
   };
-  requireAtMost(commandBytesMax, "command", bytesIn(command));
+  requireAtMost(commandBytesMax, "command", bytesIn([...entrypoint, ...command]));
   requireAtMost(specBytesMax, "", bytesIn(wanted));
   if (policy.atMostOnce && replicas > 1) {
     refuse("replicas", "expected at most 1 with policy.atMostOnce");
   }
-  if (writable.some((path) => posix.normalize(path) !== path)) {
-    // Engines resolve such paths, which could lead to a folder that no workload may have.
-    refuse("writable", "expected folders without //, /./ and /../");
+  for (const field of ["writable", "executable"] as const) {
+    const folders = wanted[field] ?? [];
+    if (folders.some((path) => posix.normalize(path) !== path)) {
+      // Engines resolve such paths, which could lead to a folder that no workload may have.
+      refuse(field, "expected folders without //, /./ and /../");
+    }
+    const file = folders.find((path) => enginesFiles.includes(path));
+    if (file !== undefined) refuse(field, `expected folders: ${file} is a file`);
   }
-  const file = writable.find((path) => enginesFiles.includes(path));
-  if (file !== undefined) refuse("writable", `expected folders: ${file} is a file`);
   const published = ports.flatMap((each) => each.published ?? []);
   const own = ports.map((each) => each.port);
   if (new Set(published).size < published.length || new Set(own).size < own.length) {

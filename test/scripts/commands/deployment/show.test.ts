@@ -13,7 +13,7 @@ test.each([
   ["2 of 3 new, 1 old", [well, well, old]],
   ["0 of 3, 1 done", [done, { ...done, exitCode: 1 }]],
 ])("%s are healthy, as a person is told", (expected, replicas) => {
-  const spec = { replicas: 3, image: "web:3", policy: { restart: "never" } };
+  const spec = { replicas: 3, image: "web:3", command: [], policy: { restart: "never" } };
   const its = { name: "web", generation: 7, image: "web:3", waiting: null, urls: [] };
   const shown = { ...its, spec, replicas } as unknown as Shown;
   expect(listText([shown])).toContain(`web   ${expected}  `);
@@ -21,10 +21,18 @@ test.each([
 });
 
 test("one that has ended shows its exit code, and whether that is all there was to do", () => {
-  const spec = { replicas: 2, image: "web:3", policy: { restart: "never" } };
+  const spec = { replicas: 2, image: "web:3", command: [], policy: { restart: "never" } };
   const replicas = [done, { ...done, slot: null, exitCode: 3 }];
   const its = { name: "web", generation: 7, image: "web:3", waiting: null, urls: [] };
   const text = textOf({ ...its, spec, replicas } as unknown as Shown);
   expect(text).toContain("9-0      slot 1  done, exit code 0    0\n");
   expect(text).toMatch(/9-0 {6}0xa {5}exited, exit code 3 {2}0$/);
+});
+
+test.each([
+  [{ entrypoint: ["anvil"], command: ["--host", "a b"] }, "runs: anvil --host 'a b'"],
+  [{ command: ["anvil"] }, "runs: the image's entrypoint, if it has one, with anvil"],
+])("what a replica runs is shown: %j", (spec, line) => {
+  const shown = { name: "web", image: "web:3", waiting: null, replicas: [], spec };
+  expect(textOf(shown as unknown as Shown)).toContain(line);
 });

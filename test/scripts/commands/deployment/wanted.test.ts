@@ -96,3 +96,29 @@ test.each([
 ])("deploy %j is for the members of a cluster that runs: %s", (args, expected) => {
   expect(isOfImage(args)).toBe(expected);
 });
+
+test.each([
+  ["exec:sh -c 'test -d /tmp'", { kind: "exec", command: ["sh", "-c", "test -d /tmp"] }],
+  [
+    String.raw`exec: grep  -q "a \"b\" \d|" c\ d '' --x='1 2'`,
+    { kind: "exec", command: ["grep", "-q", String.raw`a "b" \d|`, "c d", "", "--x=1 2"] },
+  ],
+  ["http://shop.example:80/up", { kind: "http", host: "shop.example", port: 80, path: "/up" }],
+])("--health %s is read as it is meant", async (text, health) => {
+  expect((await wanted("web:1", "--health", text)).said.health).toEqual(health);
+});
+
+test.each(["exec:sh -c 'test", "exec:curl localhost || exit 1"])(
+  "--health %s is refused",
+  (text) => {
+    const command = withSpec(new Command())
+      .exitOverride()
+      .configureOutput({ writeErr: () => {} });
+    expect(() => command.parse(["--health", text], { from: "user" })).toThrow("exec:sh -c '…'");
+  },
+);
+
+test("an entrypoint and folders for programs are sent", async () => {
+  const { said } = await wanted("foundry:1", "--entrypoint", "anvil", "--executable", "/tmp");
+  expect(said).toEqual({ image: "foundry:1", entrypoint: ["anvil"], executable: ["/tmp"] });
+});

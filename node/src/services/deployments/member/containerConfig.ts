@@ -41,7 +41,7 @@ export function templateHash(spec: Template): string {
 /** The body of `POST /containers/create`. */
 export function containerFor(replica: Replica): object {
   const { template, image, env, labels, socketFolder, network, publishedAt } = replica;
-  const { command, ports, resources, capabilities } = template;
+  const { command, entrypoint = [], ports, resources, capabilities } = template;
   const memory = resources.memoryMb * 2 ** 20;
   const published = ports.map(({ port, published }) => [
     `${port}/tcp`,
@@ -53,6 +53,7 @@ export function containerFor(replica: Replica): object {
   ]);
   return {
     Image: image,
+    ...(entrypoint.length === 0 ? {} : { Entrypoint: entrypoint }),
     ...(command.length === 0 ? {} : { Cmd: command }),
     Env: Object.entries(env).map(([name, value]) => `${name}=${value}`),
     Labels: labels,
@@ -88,9 +89,13 @@ export function containerFor(replica: Replica): object {
 
 /** In-memory folders: `/tmp`, and all others that the container may write to. */
 function inMemory({ template, volumes }: Replica, memoryMb: number): Record<string, string> {
-  const folders = [...template.writable, ...volumes].map((path) => posix.resolve("/", path));
+  const resolved = (paths: readonly string[]) => paths.map((path) => posix.resolve("/", path));
+  const executable = resolved(template.executable ?? []);
+  const folders = ["/tmp", ...resolved([...template.writable, ...volumes]), ...executable];
   const options = `rw,nosuid,nodev,mode=1777,size=${memoryMb}m`;
   return Object.fromEntries(
-    ["/tmp", ...folders].filter((path) => path !== socketMount).map((path) => [path, options]),
+    folders
+      .filter((path) => path !== socketMount)
+      .map((path) => [path, `${options},${executable.includes(path) ? "exec" : "noexec"}`]),
   );
 }

@@ -3,7 +3,7 @@ import { createHash } from "node:crypto";
 import { z } from "../../../framework/service.ts";
 import type { Capacity } from "../tables.ts";
 import type { WorkloadHost } from "./containers.ts";
-import { EngineError, engineAt } from "./engine.ts";
+import { type Engine, EngineError, engineAt } from "./engine.ts";
 import { machineOf } from "./machine.ts";
 import { networksOf } from "./networks.ts";
 
@@ -18,7 +18,7 @@ type MemberIdentity = {
   readonly folder: string;
 };
 
-/** @param socket the engine's @throws EngineError while it does not answer */
+/** @param socket the engine's @throws EngineError while it does not answer, or if it is Podman */
 export async function findWorkloadHost(
   socket: string,
   { endpoint, folder }: MemberIdentity,
@@ -26,6 +26,7 @@ export async function findWorkloadHost(
   const engine = engineAt(socket);
   const info = infoShape.safeParse(await engine.json("GET", "/info"));
   if (!info.success) throw new EngineError(0, `what is at ${socket} is no container engine`);
+  await refusePodman(engine, socket);
   const { NCPU, MemTotal } = info.data;
   const machine = await machineOf(engine, endpoint);
   // Nodes may share an engine, and local clusters even their wallets and contract. But no two nodes share a folder.
@@ -37,4 +38,14 @@ export async function findWorkloadHost(
     workloadHost: { engine, machine, networks, label, endpoint },
     capacity: { cpu: NCPU, memoryMb },
   };
+}
+
+/** Podman speaks Docker's API, but passes over the options that keep workloads apart and away from the world. */
+async function refusePodman(engine: Engine, socket: string): Promise<void> {
+  type Version = { readonly Components?: readonly { readonly Name: string }[] | null };
+  const { Components } = await engine.json<Version>("GET", "/version");
+  if (Components?.some(({ Name }) => /podman/i.test(Name))) {
+    const problem = "is Podman, which does not isolate the networks of workloads";
+    throw new EngineError(0, `the engine at ${socket} ${problem}; expected Docker's Engine`);
+  }
 }

@@ -61,7 +61,9 @@ function checkPort(
         .on("error", failBy);
       return;
     }
-    const outgoing = request({ ...address, path: health.path, signal }, ({ statusCode = 0 }) => {
+    const { path, host } = health;
+    const headers = host === undefined ? {} : { host };
+    const outgoing = request({ ...address, path, headers, signal }, ({ statusCode = 0 }) => {
       const isWell = statusCode >= 200 && statusCode < 400;
       if (isWell) resolve();
       else fail(`${health.path} answered ${statusCode}`);

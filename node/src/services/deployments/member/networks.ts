@@ -6,10 +6,15 @@
 import { type Engine, EngineError } from "./engine.ts";
 
 export type Networks = {
-  /** @returns the network's name, once it exists */
+  /** @returns the network's name, once it exists @throws EngineError if it would not isolate */
   forWorkload(needs: { readonly egress: boolean }): Promise<string>;
   /** Removes the networks that no container uses any more. */
   removeUnused(): Promise<void>;
+};
+
+type Network = {
+  readonly Name: string;
+  readonly Options?: Readonly<Record<string, string>> | null;
 };
 
 const bridge = "com.docker.network.bridge";
@@ -27,11 +32,21 @@ export function networksOf(engine: Engine, node: string, label: string): Network
       };
       const [key = "", value = ""] = label.split("=");
       const body = { Name, Driver: "bridge", Options, Labels: { [key]: value } };
-      const known = await engine.json<readonly { readonly Name: string }[]>("GET", "/networks", {
-        query: { filters: JSON.stringify({ label: [label] }) },
-      });
-      if (known.every((network) => network.Name !== Name)) {
+      const query = { filters: JSON.stringify({ label: [label] }) };
+      const find = async () => {
+        const all = await engine.json<readonly Network[]>("GET", "/networks", { query });
+        return all.find((network) => network.Name === Name);
+      };
+      let network = await find();
+      if (network === undefined) {
         await engine.json("POST", "/networks/create", { body }).catch(unless(exists));
+        network = await find();
+      }
+      // An engine may leave out options that it does not know.
+      for (const [option, wanted] of Object.entries(Options)) {
+        if (network?.Options?.[option] === wanted) continue;
+        const problem = `the engine has no network ${Name} with ${option}=${wanted}`;
+        throw new EngineError(0, `${problem}; expected that, to isolate workloads`);
       }
       return Name;
     },

@@ -49,6 +49,16 @@ test("a container says by which template it was made", async () => {
   expect(its?.template).not.toBe(templateHash(specOf({ command: ["serve", "-v"] })));
 });
 
+test("a template of release e48c7c7e keeps its hash, so that its containers and evidence stay valid", () => {
+  const stored =
+    '{"replicas":1,"image":"web:1","command":[],"env":{},"sealedEnv":null,"ports":[{"port":80,"published":null}],"egress":false,"resources":{"cpu":0.5,"memoryMb":256},"writable":[],"capabilities":[],"health":{"kind":"http","port":80,"path":"/","everyMs":5000,"timeoutMs":2000,"failuresMax":3,"startMs":30000},"registryAuth":null,"constraints":{"members":[]},"spread":"prefer","update":{"maxUnavailable":null},"policy":{"atMostOnce":false,"stopAfterDisconnectMs":null,"restart":"always"}}';
+  const spec = deploymentSpec.parse(JSON.parse(stored));
+  const hash = "e1b90041921814ada9711030a08e62886edb8268a5d5b411bd0768a510184479";
+  expect([JSON.stringify(spec), templateHash(spec)]).toEqual([stored, hash]);
+  expect(templateHash({ ...spec, entrypoint: ["sh"] })).not.toBe(hash);
+  expect(templateHash({ ...spec, executable: ["/tmp"] })).not.toBe(hash);
+});
+
 test("a container is called after its replica and its member, unless somebody else has that name", async () => {
   const wanted = { ...making, template: specOf({}), image };
   const workloadHost = hostOfOne();

@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { engineAt, unframed } from "../../../../../node/src/services/deployments/member/engine.ts";
 import { findWorkloadHost } from "../../../../../node/src/services/deployments/member/findWorkloadHost.ts";
+import { networksOf } from "../../../../../node/src/services/deployments/member/networks.ts";
 
 async function engineThat(answers: RequestListener): Promise<string> {
   const folder = await mkdtemp(join(tmpdir(), "engine-"));
@@ -76,4 +77,27 @@ test("what a container printed is read from its frames, also from a torn one", (
   const framed = Buffer.concat([frame(1, "one\n"), frame(2, "two\n"), frame(1, "thr", 6)]);
   expect(unframed(framed)).toBe("one\ntwo\nthr");
   expect(unframed(framed.subarray(0, 15))).toBe("one\n");
+});
+
+test("Podman is refused", async () => {
+  const socket = await engineThat(({ url }, response) => {
+    const version = { Components: [{ Name: "Podman Engine", Version: "4.3.1" }] };
+    response.end(JSON.stringify(url === "/version?" ? version : { NCPU: 2, MemTotal: 2 ** 30 }));
+  });
+  const found = findWorkloadHost(socket, { endpoint: "http://127.0.0.1:1", folder: "/" });
+  await expect(found).rejects.toThrow(/is Podman, .*; expected Docker's Engine$/);
+});
+
+test("no workload gets a network whose engine has left out an option", async () => {
+  const networks: object[] = [];
+  const socket = await engineThat(({ method }, response) => {
+    if (method === "POST") networks.push({ Name: "dstack-cluster-a-closed", Options: {} });
+    response.end(JSON.stringify(method === "POST" ? { Id: "1" } : networks));
+  });
+  const { forWorkload } = networksOf(engineAt(socket), "a", "node=a");
+  // The second time the network is there already.
+  for (const _ of [1, 2]) {
+    await expect(forWorkload({ egress: false })).rejects.toThrow("enable_icc=false; expected that");
+  }
+  expect(networks).toHaveLength(1);
 });

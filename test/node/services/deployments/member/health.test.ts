@@ -11,8 +11,9 @@ const ask = (health: Asked[0], its: Asked[1]) => checkOf(health, its)(signal);
 const often = { everyMs: 100, timeoutMs: 200, failuresMax: 3, startMs: 0 };
 const port = 8_000;
 const http = (path: string) => ({ kind: "http" as const, port, path, ...often });
-const server = createServer(({ url }, response) => {
-  const status = Number(url?.slice(1));
+const server = createServer(({ url, headers }, response) => {
+  const ofName = headers.host === "shop.example" ? 200 : 400;
+  const status = url === "/up" ? ofName : Number(url?.slice(1));
   if (status > 0) response.writeHead(status).end();
 });
 let published: number;
@@ -39,6 +40,11 @@ function reached(exitCode = 0) {
 
 test.each([200, 204, 302])("an answer of %i is well", async (status) => {
   await ask(http(`/${status}`), reached());
+});
+
+test("a server that answers only to its own name is asked by that name", async () => {
+  await expect(ask(http("/up"), reached())).rejects.toThrow("/up answered 400");
+  await ask({ ...http("/up"), host: "shop.example" }, reached());
 });
 
 test.each([
