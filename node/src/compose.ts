@@ -70,6 +70,7 @@ export async function startNode(options: NodeOptions): Promise<Node> {
       nodeState.waitingFor = reason;
     },
     attestation: null,
+    callContract: null,
     watch: null,
   };
   const clients = await serveClients(parts, tls);
@@ -93,6 +94,7 @@ async function join(parts: NodeParts, clients: Clients): Promise<void> {
   const chain = await findContract(parts, enclave);
   const { chainId: id, contract, disagreeing, funds } = chain;
   nodeState.chain = { id, contract, disagreeing, funds };
+  parts.callContract = chain.callContract;
 
   const member = await becomeMember(parts, enclave, chain);
   const here = placeForServices(parts, enclave, chain, member, clients);

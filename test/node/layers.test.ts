@@ -18,7 +18,7 @@ const rows: Rows = [
   ["commands"],
   ["store"],
   ["consensus"],
-  ["errors", "folder", "textFile"],
+  ["errors", "folder", "textFile", "walletSignature"],
 ];
 /** `build` is for people who change the project. The last row is everything outside the scripts. */
 const scriptRows: Rows = [

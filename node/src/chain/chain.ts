@@ -5,12 +5,15 @@
  * may begin with. In all other respects the protocol's promises ensure safety, whatever is read here.
  * Liveness assumes: `rpcQuorum` endpoints answer honestly, and one passes transactions on.
  */
+
 import type { Digest, MemberId } from "../consensus/state/ids.ts";
 import type { KeyProof, ReadAdmission, Wallet } from "../runtime/attestation.ts";
 import type { ReadMandates } from "../runtime/contract/mandates.ts";
 import type { SharedWallet } from "../runtime/hosting/sharedWallet.ts";
 import type { Block, Chain, ChainView, Count, Log, Standing } from "../runtime/ports.ts";
+import type { CallContract } from "../walletSignature.ts";
 import { admissionReader } from "./contract/admission.ts";
+import { contractCaller } from "./contract/anyContract.ts";
 import { createContractCalls } from "./contract/calls.ts";
 import {
   type ContractReader,
@@ -60,6 +63,8 @@ export type ClusterChain = Chain & {
   readonly contractVersion: number;
   /** Calls any endpoint that answers, and trusts its answer. */
   readonly call: Endpoints["call"];
+  /** Calls any contract, and trusts what `rpcQuorum` endpoints answer. */
+  readonly callContract: CallContract;
   /** The newest block. */
   head(): Promise<Block>;
   /** The block with that number on the current chain; null if there is none. */
@@ -144,6 +149,7 @@ export async function openChain(options: ChainOptions): Promise<ClusterChain> {
     disagreeing,
     funds,
     call: failover(each).call,
+    callContract: contractCaller(endpoints, rpcQuorum),
     share: sharedWallets(
       {
         endpoints: each,

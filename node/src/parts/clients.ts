@@ -1,4 +1,3 @@
-import { signerOfText } from "../chain/signed/signatures.ts";
 import { type HttpServer, startHttp } from "../http/server.ts";
 import type { ServerTls } from "../http/tls.ts";
 import { createService } from "../runtime/calls/answers.ts";
@@ -32,7 +31,7 @@ export async function serveClients(parts: NodeParts, tls: ServerTls | null): Pro
     service,
     services,
     aliases,
-    signerOfText,
+    callContract: async (to, data) => (await parts.callContract?.(to, data)) ?? null,
     certifyClient,
     host: config.httpHost,
     port: config.httpPort,

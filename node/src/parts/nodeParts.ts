@@ -1,4 +1,5 @@
 /** The parts that a node has from the start. Other parts follow as the chain and peers answer. */
+
 import type { Watch } from "../chain/contract/watch.ts";
 import type { Config } from "../config/config.ts";
 import type { Files } from "../files.ts";
@@ -7,6 +8,7 @@ import type { NodeState } from "../runtime/nodeState.ts";
 import type { Journal, Log } from "../runtime/ports.ts";
 import type { Metrics } from "../telemetry/metrics.ts";
 import type { BootIdentity } from "../transport/identity.ts";
+import type { CallContract } from "../walletSignature.ts";
 import type { NodeAttestation } from "./attestation.ts";
 
 export type NodeOptions = {
@@ -31,6 +33,8 @@ export type NodeParts = NodeOptions & {
   readonly signal: AbortSignal;
   /** null until the chain has answered. */
   attestation: NodeAttestation | null;
+  /** null until the chain has answered. */
+  callContract: CallContract | null;
   /** null until there are peers. */
   watch: Watch | null;
 };

@@ -9,6 +9,7 @@
  * Safety assumes: only the owner has an address's key. A refused call writes nothing, so its nonce is not used up:
  * until that address makes its next call, anybody who saw the refused one can send it again.
  */
+
 import * as Address from "ox/Address";
 import * as Hex from "ox/Hex";
 import * as Secp256k1 from "ox/Secp256k1";
@@ -16,6 +17,7 @@ import * as Signature from "ox/Signature";
 import * as TypedData from "ox/TypedData";
 import { type Sent, table, z } from "../framework/service.ts";
 import type { WritableRows } from "../framework/tables.ts";
+import { keySignatureShape, signerOfHash } from "../walletSignature.ts";
 import { type Domain, typedCall } from "./typedCall.ts";
 
 /** 0x and 40 hex digits, converted to lower case. */
@@ -29,7 +31,7 @@ export const spoken = {
   by: address,
   /** Milliseconds since the Unix epoch, or any number above the address's last nonce. */
   nonce: z.int().min(0),
-  signature: z.string().regex(/^0x[0-9a-fA-F]{130}$/),
+  signature: z.string().regex(keySignatureShape, "expected a signature of 64 or 65 bytes, in hex"),
 };
 export type Spoken = { readonly by: string; readonly nonce: number; readonly signature: string };
 
@@ -116,11 +118,5 @@ export function addressOf(signer: Signer): string {
 
 /** null if the text is no valid signature. */
 export function signerOf(typed: TypedData.encode.Value, text: string): string | null {
-  try {
-    const signature = Signature.fromHex(text as `0x${string}`);
-    const payload = TypedData.getSignPayload(typed);
-    return Secp256k1.recoverAddress({ payload, signature }).toLowerCase();
-  } catch {
-    return null; // r or s is out of range, or no point has that r
-  }
+  return signerOfHash(TypedData.getSignPayload(typed), text);
 }

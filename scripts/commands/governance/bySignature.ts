@@ -10,14 +10,19 @@ import {
   clusterStakingAbi,
   clusterTokenAbi,
 } from "../../../node/src/chain/abi/governance.abi.ts";
+import { contractCaller } from "../../../node/src/chain/contract/anyContract.ts";
 import { ballotToSign, domainFields } from "../../../node/src/services/governance/ballot.ts";
 import { whole } from "../../../node/src/services/governance/toSign.ts";
-import { signerOf } from "../../../node/src/services/signed.ts";
+import {
+  contractSignature,
+  signerOfHash,
+  standardSignature,
+} from "../../../node/src/walletSignature.ts";
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
 import { readGivenText } from "../../lib/givenFile.ts";
 import { readJson } from "../../lib/readJson.ts";
 import { complain } from "../../lib/terminal.ts";
-import { nullIfLacking, viemAt } from "../../lib/viem.ts";
+import { viemAt } from "../../lib/viem.ts";
 import { hasCode } from "../deploy/carryOut.ts";
 import { address } from "../deploy/deployment.ts";
 import type { Step } from "../deploy/plan.ts";
@@ -39,10 +44,6 @@ const functions = {
 const gas = { cast: 220_000n, stake: 330_000n };
 const permitSeconds = 3_600n;
 
-const isValidSignature = AbiFunction.from(
-  "function isValidSignature(bytes32 hash, bytes signature) view returns (bytes4)",
-);
-
 const ballot = z.strictObject({
   chainId: z.int(),
   governor: address,
@@ -50,7 +51,7 @@ const ballot = z.strictObject({
   side: z.enum(sides),
   nonce: whole,
   voter: address,
-  signature: z.templateLiteral(["0x", z.string().regex(/^[0-9a-f]+$/)]),
+  signature: z.string(),
 });
 
 /** @throws Error if the vote would not count */
@@ -86,14 +87,15 @@ export async function casting(
       `${file}: ${read.problem}; expected a ballot of \`governance vote --sign\``,
     );
   }
-  const { chainId, governor, proposal, side, voter, signature } = read.value;
+  const { chainId, governor, proposal, side, voter } = read.value;
   const actual = await viemAt(at.rpc).getChainId();
   if (chainId !== actual || governor !== at.parts.governor) {
     throw new UsageError(
       `${file} is for the governor ${governor} on chain ${chainId}: expected ${at.parts.governor} on chain ${actual}`,
     );
   }
-  if (!(await isSigned(read.value, at))) {
+  const signature = await signatureOf(read.value, at);
+  if (signature === null) {
     throw new UsageError(
       `${file} is not what ${voter} signed: expected it as \`governance vote --sign\` printed it`,
     );
@@ -113,14 +115,18 @@ export async function casting(
   return { id, step: stepOf(`bring ${voter}'s vote: ${side}`, governor, data, gas.cast) };
 }
 
-/** Checks a signature as the governor does: a contract says itself what it signed (ERC-1271). */
-async function isSigned(vote: z.output<typeof ballot>, { rpc }: Governed): Promise<boolean> {
-  const { voter, signature } = vote;
+/** Checks a signature as the governor does. @returns it in the form that the governor takes; null if it is wrong */
+async function signatureOf(
+  vote: z.output<typeof ballot>,
+  { rpc }: Governed,
+): Promise<Hex.Hex | null> {
+  const { voter: address, signature } = vote;
   const typed: TypedData.encode.Value = ballotToSign(vote, vote);
-  if (!(await hasCode(rpc, voter))) return signerOf(typed, signature) === voter;
   const hash = TypedData.getSignPayload(typed);
-  const answer = await ask(rpc, voter, isValidSignature, hash, signature).catch(nullIfLacking);
-  return answer === AbiFunction.getSelector(isValidSignature);
+  if (await hasCode(rpc, address)) {
+    return await contractSignature({ address, hash, signature }, contractCaller([rpc], 1));
+  }
+  return signerOfHash(hash, signature) === address ? standardSignature(signature) : null;
 }
 
 /** Stakes in one transaction, where an approval would take another. */
@@ -155,7 +161,7 @@ export async function stakingBySignature(
       deadline: `${deadline}`,
     },
   });
-  const { r, s, yParity } = Signature.fromHex(signed);
+  const { r, s, yParity } = Signature.fromHex(standardSignature(signed) ?? signed);
   const [first, second] = [Hex.fromNumber(r, { size: 32 }), Hex.fromNumber(s, { size: 32 })];
   const args = [amount, deadline, 27 + yParity, first, second] as const;
   const data = AbiFunction.encodeData(functions.stakeWithPermit, args);

@@ -1,6 +1,5 @@
 /** The store and services of a single node, with canned answers for the rest. It records what it was asked. */
 
-import { signerOfText } from "../../../node/src/chain/signed/signatures.ts";
 import { bootKey, memberId } from "../../../node/src/consensus/state/ids.ts";
 import { ClusterError } from "../../../node/src/errors.ts";
 import type { AppOptions } from "../../../node/src/http/routes/endpoint.ts";
@@ -189,7 +188,7 @@ export function fixture(overrides: Partial<Service> = {}): Fixture {
     service,
     services,
     aliases,
-    signerOfText,
+    callContract: async () => null,
     certifyClient,
     log,
     count,

@@ -96,7 +96,7 @@ export const nodeRoutes: readonly Endpoint[] = [
     body: {
       address: "the wallet's: the answer has a `message` to sign",
       message: "as it was given",
-      signature: "the wallet's, over the message (EIP-191)",
+      signature: "the wallet's, over the message (EIP-191, or EIP-1271 for a contract)",
     },
     handle: login,
   },
@@ -238,7 +238,7 @@ async function attestation({ service }: AppOptions, context: Context): Promise<A
   return answerJson(await service.attestation(hex(query, "nonce", nonceBytesMax)));
 }
 
-async function login({ service, login, jobs }: Parts, context: Context): Promise<Answer> {
+async function login({ service, login }: Parts, context: Context): Promise<Answer> {
   const names = ["address", "message", "signature"] as const;
   const body = await readBody(context.req.raw);
   const given = await readTexts(body, names, '{"address": "0x…"}');
@@ -250,10 +250,10 @@ async function login({ service, login, jobs }: Parts, context: Context): Promise
       return answerJson({ token: await login.give(user, endOfCertificate(socket)) });
     }
   }
-  if (given.message === undefined) return answerJson({ message: login.offer(given.address ?? "") });
-  const { message, signature = "" } = given;
-  // Recovering the signer takes a millisecond, and anybody may ask.
-  return answerJson({ token: await jobs(() => login.accept(message, signature)) });
+  const { address = "", message, signature = "" } = given;
+  if (message !== undefined) return answerJson({ token: await login.accept(message, signature) });
+  const site = context.req.header("origin") ?? new URL(context.req.url).origin;
+  return answerJson({ message: login.offer(address, site) });
 }
 
 async function admission({ admission, jobs }: Parts, context: Context): Promise<Answer> {

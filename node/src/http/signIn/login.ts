@@ -4,26 +4,33 @@
  * The text names this node, the cluster's contract and its chain, and a nonce that can be used once. So no text that a
  * wallet signed for another site or cluster is valid here.
  *
+ * Safety assumes: for a wallet that is a contract, a quorum of this node's endpoints tells the truth.
+ *
  * @see EIP-4361 (Sign-In with Ethereum), EIP-55 (the address's capitals)
  */
+
 import { keccak_256 } from "@noble/hashes/sha3";
 import { bytesToHex, utf8ToBytes } from "@noble/hashes/utils";
+import * as PersonalMessage from "ox/PersonalMessage";
 import { EtcdError } from "../../commands/etcd/errors.ts";
-import { quoted } from "../../errors.ts";
-import { CallError } from "../../runtime/calls/calls.ts";
+import { quoted, reasonOf } from "../../errors.ts";
+import { CallError, overloaded } from "../../runtime/calls/calls.ts";
 import type { Service } from "../../runtime/service.ts";
+import { type CallContract, contractSignature, signerOfHash } from "../../walletSignature.ts";
 import { callMsMax } from "../etcd/context.ts";
 import { giveTokenTo } from "../etcd/tokens.ts";
+import type { JobQueue } from "../load/jobQueue.ts";
 import { invalid } from "../message/jsonBody.ts";
 import { RequestError } from "../message/problem.ts";
 import { createNonces } from "./nonces.ts";
 
-/** @returns the address of the wallet that signed the text, in lower case; null if the signature is invalid */
-export type SignerOfText = (text: string, signature: string) => string | null;
-
 export type Login = {
-  /** @param address the wallet that will sign; @throws RequestError, CallError */
-  offer(address: string): string;
+  /**
+   * @param address the wallet that will sign
+   * @param site the origin that the caller sees. Wallets warn if the text names another one
+   * @throws RequestError, CallError
+   */
+  offer(address: string, site: string): string;
   /** @returns a token. @throws by its promise: RequestError, CallError */
   accept(message: string, signature: string): Promise<string>;
   /** Gives a token to somebody who is already identified, as by a certificate; valid until `endsMs` at most. */
@@ -32,31 +39,44 @@ export type Login = {
 
 /** Time for a person to read and sign a text. */
 const messageMsMax = 300_000;
+/** Anybody can have a contract asked, and endpoints count calls. */
+const contractCalls = { most: 6, withinMs: 60_000 } as const;
 
-export function createLogin(
-  service: Service,
-  signerOfText: SignerOfText,
-  nowMs = () => performance.now(),
-): Login {
+export type LoginOptions = {
+  readonly service: Service;
+  readonly callContract: CallContract;
+  readonly jobs: JobQueue;
+  /** The origins of CORS_ORIGINS. */
+  readonly origins?: readonly string[];
+};
+
+export function createLogin(options: LoginOptions, nowMs = () => performance.now()): Login {
+  const { service, jobs, origins = [] } = options;
   const nonces = createNonces(messageMsMax, nowMs);
+  const callContract = rationed(options.callContract, nowMs);
   return {
-    offer(address) {
+    offer(address, site) {
       if (!/^0x[0-9a-f]{40}$/i.test(address)) {
         throw invalid("address", `address: expected 0x and 40 hex digits, got ${quoted(address)}`);
       }
       const issuedAt = new Date().toISOString();
-      return loginMessage(placeOf(service), { address, nonce: nonces.give(), issuedAt });
+      return loginMessage(placeOf(service, origins, site), {
+        address,
+        nonce: nonces.give(),
+        issuedAt,
+      });
     },
     async accept(message, signature) {
       const [, address = ""] = /^(0x[0-9a-f]{40})$/im.exec(message) ?? [];
       const [, nonce = ""] = /^Nonce: ([0-9a-f]{64})$/m.exec(message) ?? [];
       const [, issuedAt = ""] = /^Issued At: (\d{4}-\d\d-\d\dT[\d:.]{8,12}Z)$/m.exec(message) ?? [];
+      const [, site = ""] = /^URI: (.*)$/m.exec(message) ?? [];
       // The text is generated again and compared, not parsed. So there is only one valid form.
       const isOurs =
         !Number.isNaN(Date.parse(issuedAt)) &&
-        message === loginMessage(placeOf(service), { address, nonce, issuedAt });
+        message === loginMessage(placeOf(service, origins, site), { address, nonce, issuedAt });
       if (!isOurs) throw refused("the message: expected the text that this node gave, unchanged");
-      if (signerOfText(message, signature) !== address.toLowerCase()) {
+      if (!(await isSigned(address.toLowerCase(), message, signature))) {
         throw refused(`the signature: expected one of ${address} over the message`);
       }
       if (!nonces.take(nonce)) {
@@ -69,6 +89,13 @@ export function createLogin(
     give,
   };
 
+  async function isSigned(address: string, message: string, signature: string): Promise<boolean> {
+    const hash = PersonalMessage.getSignPayload(utf8ToBytes(message));
+    // Recovering the signer takes a millisecond, and anybody may ask.
+    if ((await jobs(() => signerOfHash(hash, signature))) === address) return true;
+    return (await contractSignature({ address, hash, signature }, callContract)) !== null;
+  }
+
   function give(user: string, endsMs?: number): Promise<string> {
     const signal = AbortSignal.timeout(callMsMax);
     const call = { service, caller: null, address: "", signal };
@@ -77,6 +104,22 @@ export function createLogin(
       throw error;
     });
   }
+}
+
+/** The calls throw by their promise: CallError, if there were too many, or the chain does not answer. */
+function rationed(call: CallContract, nowMs: () => number): CallContract {
+  let calledMs: readonly number[] = [];
+  const asking = "the signature is not by the address's key, and a contract there cannot be asked";
+  return async (to, data) => {
+    const { most, withinMs } = contractCalls;
+    calledMs = calledMs.filter((atMs) => nowMs() - atMs < withinMs);
+    if (calledMs.length >= most) throw overloaded(`${asking} more than ${most} times a minute`);
+    calledMs = [...calledMs, nowMs()];
+    return await call(to, data).catch((error: unknown) => {
+      const reason = `${asking}: ${reasonOf(error)}`;
+      throw new CallError({ code: "node.unavailable", reason }, reason);
+    });
+  };
 }
 
 /** The node and the cluster for which a signature is valid. */
@@ -116,13 +159,26 @@ export function loginMessage(
   ].join("\n");
 }
 
-function placeOf(service: Service): Place {
+/** Any other site than these could be a stranger's page, which has its visitors sign for this node. */
+function placeOf(service: Service, origins: readonly string[], site: string): Place {
   const { node, chain } = service.status();
   if (node.endpoint === null || chain.id === null || chain.contract === null) {
     const reason = "the node does not know yet which cluster it belongs to";
     throw new CallError({ code: "node.unavailable", reason }, reason);
   }
-  return { endpoint: node.endpoint, chainId: chain.id, contract: chain.contract };
+  const isTrusted = origins.includes(site) || loopbackNamesOf(node.endpoint).includes(site);
+  return {
+    endpoint: isTrusted ? site : node.endpoint,
+    chainId: chain.id,
+    contract: chain.contract,
+  };
+}
+
+/** The origins of an endpoint on this machine; none if it is elsewhere. */
+function loopbackNamesOf(endpoint: string): readonly string[] {
+  const { origin, hostname } = new URL(endpoint);
+  const names = ["localhost", "127.0.0.1", "[::1]"];
+  return names.includes(hostname) ? names.map((name) => origin.replace(hostname, name)) : [];
 }
 
 /** Wallets check the capitals, which are a checksum. */

@@ -1,10 +1,12 @@
 /** One of three endpoints refuses for reasons that have nothing to do with the chain. Its members must not notice. */
+
 import { afterAll, beforeAll, beforeEach, expect, test } from "vitest";
 import type { ClusterChain } from "../../../../node/src/chain/chain.ts";
 import { eventsByTopic } from "../../../../node/src/services/events/abi.ts";
 import { look } from "../../../../node/src/services/events/follow.ts";
 import { headerOf } from "../../../../node/src/services/events/logs.ts";
 import { membershipEvents } from "../../../../node/src/services/events/membership.ts";
+import { contractSignature } from "../../../../node/src/walletSignature.ts";
 import {
   lateLogs,
   overDailyLimit,
@@ -45,6 +47,24 @@ test.each<[string, Tamper]>([
   expect(chain.funds.problem()).toBeNull();
   expect(await logs()).not.toEqual([]);
   expect((await chain.read()).view.mandate).toBe(1);
+});
+
+test("a wallet that is a contract has signed if a quorum of endpoints says so", async () => {
+  const address = `0x${"5a".repeat(20)}`;
+  const signed = { address, hash: `0x${"11".repeat(32)}`, signature: "0xABCD" } as const;
+  const signatureWith = async (code: string) => {
+    await world.anvil.rpc("anvil_setCode", [address, code]);
+    return await contractSignature(signed, chain.callContract);
+  };
+  const result = "0x1626ba7e".padEnd(66, "0");
+  proxies[0]?.tamper(async () => JSON.stringify({ jsonrpc: "2.0", id: 1, result }));
+  const [agrees, reverts, echoes] = [
+    "0x631626ba7e60e01b5f5260205ff3",
+    "0x5f5ffd",
+    "0x365f5f37365ff3",
+  ];
+  expect(await signatureWith(agrees)).toBe("0xabcd");
+  for (const code of [reverts, echoes, "0x"]) expect(await signatureWith(code)).toBeNull();
 });
 
 test("a limit on the calls of one second is waited for where all endpoints have one", async () => {

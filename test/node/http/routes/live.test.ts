@@ -3,7 +3,6 @@ import { createServer, request } from "node:http";
 import { type AddressInfo, connect as connectPlain } from "node:net";
 import { afterEach, expect, test } from "vitest";
 import { WebSocket } from "ws";
-import { signerOfText } from "../../../../node/src/chain/signed/signatures.ts";
 import { bootKey } from "../../../../node/src/consensus/state/ids.ts";
 import {
   asksForLive,
@@ -114,7 +113,14 @@ test("who speaks where only listening is asked for is turned away", async () => 
 async function node(options: Partial<HttpOptions> = {}) {
   const { log } = recordingLog();
   const { count, counted } = recordingCount();
-  const parts = { services: [], signerOfText, certifyClient, log, count, observe: () => undefined };
+  const parts = {
+    services: [],
+    callContract: async () => null,
+    certifyClient,
+    log,
+    count,
+    observe: () => undefined,
+  };
   const fixed = { host, port: 0, tls: null, drainMs: 2_000 };
   const server = await startHttp({ service: newService(), ...parts, ...fixed, ...options });
   ending.push(() => server.close());

@@ -1,8 +1,11 @@
 /** People sign in with their wallets. Nothing that was signed for anybody else is accepted. */
+
+import { hashMessage } from "viem";
 import { privateKeyToAccount } from "viem/accounts";
 import { createSiweMessage, parseSiweMessage } from "viem/siwe";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { createApp } from "../../../../node/src/http/app.ts";
+import type { AppOptions } from "../../../../node/src/http/routes/endpoint.ts";
 import { loginMessage, type Place } from "../../../../node/src/http/signIn/login.ts";
 import type { Service } from "../../../../node/src/runtime/service.ts";
 import { loneStore } from "../../../support/loneStore.ts";
@@ -28,14 +31,18 @@ type Answer = {
 };
 
 /** A node whose contract currently belongs to `owner()`. */
-function node(owner: () => string, overrides: Partial<Service> = {}) {
+function node(
+  owner: () => string,
+  overrides: Partial<Service> = {},
+  more: Partial<AppOptions> = {},
+) {
   const contractRoles = (name: string) => (name === owner() ? ["root"] : []);
   const store = loneStore({ ...nobodyYet, contractRoles });
-  const app = createApp(fixture({ store, ...overrides }));
-  async function login(body: object): Promise<Answer> {
+  const app = createApp({ ...fixture({ store, ...overrides }), ...more });
+  async function login(body: object, url = "/login"): Promise<Answer> {
     const headers = { "content-type": "application/json" };
     const init = { method: "POST", headers, body: JSON.stringify(body) };
-    const response = await app.request("/login", init);
+    const response = await app.request(url, init);
     const text = await response.text();
     return { ...(JSON.parse(text) as Omit<Answer, "text">), status: response.status, text };
   }
@@ -120,6 +127,49 @@ test("a signature counts once, for its own wallet, and over the whole text", asy
   }
   expect(await login({ message, signature })).toMatchObject({ status: 200 });
   expect((await login({ message, signature })).detail).toMatch(/the nonce/);
+});
+
+test("a hardware wallet signs in, whose v is 0 or 1", async () => {
+  const { login, messageFor } = node(() => own);
+  const message = await messageFor(own);
+  const signed = await account.signMessage({ message });
+  const signature = signed.replace(/1b$/, "00").replace(/1c$/, "01");
+  expect(await login({ message, signature })).toMatchObject({ status: 200 });
+});
+
+test("a multisig that owns the contract is root if it says that it signed, and is asked only so often", async () => {
+  const multisig = `0x${"5a".repeat(20)}`;
+  const signature = `0x${"ab".repeat(130)}` as const;
+  const callContract = vi.fn<AppOptions["callContract"]>();
+  const { login, messageFor, countWith } = node(() => multisig, {}, { callContract });
+  const message = await messageFor(multisig);
+  callContract.mockRejectedValueOnce(new Error("no endpoint answers"));
+  expect(await login({ message, signature })).toMatchObject({ status: 503 });
+  callContract.mockResolvedValueOnce("0x1626ba7e".padEnd(66, "0"));
+  expect(await countWith((await login({ message, signature })).token ?? "")).toBe(200);
+  expect(callContract).toHaveBeenLastCalledWith(
+    multisig,
+    expect.stringContaining(hashMessage(message).slice(2)),
+  );
+  callContract.mockResolvedValue(null);
+  const statuses = [];
+  for (let nth = 0; nth < 5; nth += 1) statuses.push((await login({ message, signature })).status);
+  expect(statuses).toEqual([401, 401, 401, 401, 503]);
+  expect(callContract).toHaveBeenCalledTimes(6);
+});
+
+test.each([
+  [leaderUrl.replace("127.0.0.1", "localhost"), true],
+  ["https://listed.example", true],
+  ["https://other.example", false],
+  ["http://localhost:1", false],
+])("the text names the site %s only if that is trusted: %s", async (site, isNamed) => {
+  const { login } = node(() => own, {}, { origins: ["https://listed.example"] });
+  const { message = "" } = await login({ address: own }, `${site}/login`);
+  const { host, origin } = new URL(isNamed ? site : leaderUrl);
+  expect(parseSiweMessage(message)).toMatchObject({ domain: host, uri: origin });
+  const signature = await account.signMessage({ message });
+  expect(await login({ message, signature })).toMatchObject({ status: 200 });
 });
 
 test.each([

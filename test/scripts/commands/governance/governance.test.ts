@@ -205,7 +205,9 @@ test("a ballot that cannot count is told as such, with what is wrong with it", a
   await refused({ ...its, signature }).toThrow(/ballot.json is for the proposal 99: expected one/);
   await refused({ chainId: 1 }).toThrow(/on chain 1: expected .* on chain 31337/);
 
-  await writeFile(file, JSON.stringify(first));
+  // As a hardware wallet signs and PowerShell saves.
+  const saved = JSON.stringify(first).replace(/1([bc])"}$/, (_, v) => `0${v === "b" ? 0 : 1}"}`);
+  await writeFile(file, `\ufeff${saved}`, "utf16le");
   expect(await actAs(other, "cast", file)).toMatchObject({ exitCode: 0 });
   await writeFile(file, JSON.stringify(second));
   await expect(actAs(other, "cast", file)).rejects.toThrow("nonce is already used");
