@@ -1,41 +1,80 @@
 /** Decodes contracts' events by their ABIs. */
 import * as AbiEvent from "ox/AbiEvent";
 import * as AbiParameters from "ox/AbiParameters";
+import * as Hash from "ox/Hash";
+import * as Hex from "ox/Hex";
+import { type Declaration, declarationOf, type Parameter } from "./declaration.ts";
 import { requirePlain } from "./plain.ts";
 import type { ChainEvent } from "./tables.ts";
 
-type Hex = `0x${string}`;
 export type Written = { readonly topics: readonly string[]; readonly data: string };
 
 /**
- * Returns events by their first topic, each as "event Paid(address indexed to, uint256 amount)".
+ * Returns events by their first topic, each as "event Paid(address indexed to, uint256 amount)". Events that share a
+ * topic, as `Transfer` of ERC-20 and ERC-721 do, have a line each.
  *
- * @param items such texts, or the items of an ABI's JSON, of which only the events count
- * @throws Error if a text is no event
+ * @param items such texts, or the items of an ABI's JSON, of which only the events with a topic of their own count
+ * @throws Error if a text is no event, or if the logs of two events cannot be told apart
  */
 export function eventsByTopic(items: readonly unknown[]): Readonly<Record<string, string>> {
-  const events = items.filter((item) => typeof item === "string" || typeIn(item) === "event");
-  return Object.fromEntries(
-    events.map((item) => {
-      // A JSON item may have a hash of its own. Only the hash of its text counts.
-      const text = typeof item === "string" ? item : AbiEvent.format(item as AbiEvent.AbiEvent);
-      const event = AbiEvent.from(text) as AbiEvent.AbiEvent;
-      if (event.type !== "event") throw new Error(`"${text}" is no event`);
-      return [AbiEvent.getSelector(event), AbiEvent.format(event)];
-    }),
+  const declarations = items
+    .filter((item) => typeof item === "string" || isNamedByTopic(item))
+    // A JSON item may have a hash of its own. Only the hash of its text counts.
+    .map((item) => (typeof item === "string" ? item : AbiEvent.format(item as AbiEvent.AbiEvent)))
+    .map(declarationOf);
+  const byTopic = Map.groupBy(declarations, ({ name, inputs }) =>
+    Hash.keccak256(Hex.fromString(name + tupleOf(inputs))),
   );
+  return Object.fromEntries([...byTopic].map(([topic, alike]) => [topic, linesFor(alike)]));
+}
+
+function tupleOf(parameters: readonly Parameter[]): string {
+  const typeOf = ({ type, components }: Parameter) =>
+    components === undefined ? type : tupleOf(components) + type.slice("tuple".length);
+  return `(${parameters.map(typeOf).join(",")})`;
+}
+
+/** A log's number of topics tells which declaration it has. If two differ only in names, the last one counts. */
+function linesFor(alike: readonly Declaration[]): string {
+  const byCount = new Map<number, Declaration>();
+  for (const event of alike) {
+    const other = byCount.get(topicCountOf(event));
+    if (other?.inputs.some(({ indexed }, at) => indexed !== event.inputs[at]?.indexed)) {
+      const both = `"${AbiEvent.format(other)}" and "${AbiEvent.format(event)}"`;
+      throw new Error(`logs of ${both} look alike: expected only the one that the contract has`);
+    }
+    byCount.set(topicCountOf(event), event);
+  }
+  return [...byCount.values()].map((event) => AbiEvent.format(event)).join("\n");
+}
+
+function topicCountOf({ inputs }: Declaration): number {
+  return 1 + inputs.filter(({ indexed }) => indexed).length;
+}
+
+/** @param events from `eventsByTopic` */
+export function declarationsIn(events: Readonly<Record<string, string>>): readonly string[] {
+  return Object.values(events).flatMap((lines) => lines.split("\n"));
+}
+
+/** Returns the declaration that fits so many topics, or else the first one. */
+function declarationFor(lines: string, topicCount: number): Declaration {
+  const all = lines.split("\n").map(declarationOf);
+  return all.find((event) => topicCountOf(event) === topicCount) ?? (all[0] as Declaration);
 }
 
 /** @param events from `eventsByTopic` */
 export function readerOf(
   events: Readonly<Record<string, string>>,
-): (written: Written) => Pick<ChainEvent, "name" | "args"> {
+): (written: Written) => Pick<ChainEvent, "name" | "args" | "mismatch"> {
   // Cached, because parsing such a text takes longer than decoding a log.
-  const known = new Map<string, AbiEvent.AbiEvent>();
-  return ({ topics: [topic = "", ...more], data }) => {
-    const event = known.get(topic) ?? (AbiEvent.from(events[topic] ?? "") as AbiEvent.AbiEvent);
-    known.set(topic, event);
-    return { name: event.name, args: argumentsIn(event, [topic, ...more] as Hex[], data as Hex) };
+  const known = new Map<string, Declaration>();
+  return (written) => {
+    const { 0: topic = "", length } = written.topics;
+    const key = `${topic} ${length}`;
+    const event = known.get(key) ?? declarationFor(events[topic] ?? "", length);
+    known.set(key, event);
+    return { name: event.name, ...argumentsIn(event, written) };
   };
 }
 
@@ -46,15 +85,15 @@ const keptMost = [4_096, 1_024, 256, 64];
  * Shortens an event's data to `lengthMax`, by keeping only the start of its texts, byte strings and lists. The result
  * is the same at all members.
  *
- * @param event such as "event Paid(address indexed to, uint256 amount)"
+ * @param event its value in `eventsByTopic`
  * @returns "0x" if the data does not match the ABI
  */
-export function shortened(event: string, data: string, lengthMax: number): string {
+export function shortened(event: string, { topics, data }: Written, lengthMax: number): string {
   try {
-    const { inputs } = AbiEvent.from(event) as AbiEvent.AbiEvent;
+    const { inputs } = declarationFor(event, topics.length);
     const types = inputs.filter(isInData).map(asBytes);
     requirePlain(types, data);
-    const values = AbiParameters.decode(types, data as Hex) as readonly unknown[];
+    const values = AbiParameters.decode(types, data as Hex.Hex) as readonly unknown[];
     for (const most of keptMost) {
       const starts = values.map((value) => startOf(value, most));
       const short = AbiParameters.encode(types, starts as never);
@@ -66,14 +105,12 @@ export function shortened(event: string, data: string, lengthMax: number): strin
   }
 }
 
-const isInData = (input: AbiParameters.Parameter): boolean =>
-  !("indexed" in input && input.indexed === true);
+const isInData = ({ indexed }: Parameter): boolean => !indexed;
 
-/** Texts are encoded like byte strings, and may be cut within a character. */
-function asBytes(parameter: AbiParameters.Parameter): AbiParameters.Parameter {
-  const type = parameter.type.replace(/^string/, "bytes");
-  if (!("components" in parameter)) return { ...parameter, type };
-  return { ...parameter, type, components: parameter.components.map(asBytes) };
+/** Texts are encoded like byte strings, and may be cut within a character. Without names, tuples decode to lists. */
+function asBytes({ type: declared, components }: Parameter): AbiParameters.Parameter {
+  const type = declared.replace(/^string/, "bytes").replace(/^function/, "bytes24");
+  return components === undefined ? { type } : { type, components: components.map(asBytes) };
 }
 
 /** @param most bytes to keep of a hex text; 40 keep every value of fixed length whole */
@@ -87,26 +124,54 @@ export function startOf(value: unknown, most: number, itemsMost = most): unknown
 
 /** A contract may write anything, which must not hold up later events. */
 function argumentsIn(
-  event: AbiEvent.AbiEvent,
-  topics: readonly Hex[],
-  data: Hex,
-): ChainEvent["args"] {
+  event: Declaration,
+  { topics, data }: Written,
+): Pick<ChainEvent, "args" | "mismatch"> {
+  const expected = topicCountOf(event);
+  if (topics.length !== expected) {
+    const mismatch = `expected ${expected - 1} indexed arguments, got ${topics.length - 1}`;
+    return { args: null, mismatch };
+  }
   try {
-    requirePlain(event.inputs.filter(isInData), data);
-    const decoded: unknown = AbiEvent.decode(event, {
-      topics: [...topics] as [Hex, ...Hex[]],
-      data,
-    });
-    return JSON.parse(JSON.stringify({ ...(decoded ?? {}) }, asText));
+    const types = event.inputs.filter(isInData).map(asBytes);
+    requirePlain(types, data);
+    const inData = types.length === 0 ? [] : [...AbiParameters.decode(types, data as Hex.Hex)];
+    const inTopics = topics.slice(1);
+    const args = event.inputs.map((input, place) => [
+      input.name || place,
+      input.indexed ? topicValue(input, inTopics.shift() ?? "") : asJson(input, inData.shift()),
+    ]);
+    return { args: Object.fromEntries(args) };
   } catch {
-    return null;
+    return { args: null, mismatch: "its data does not have the declared types" };
   }
 }
 
-function asText(_key: string, value: unknown): unknown {
+/** A topic holds only the hash of a text, a byte string, a list or a tuple. */
+function topicValue(input: Parameter, topic: string): unknown {
+  if (/^(string|bytes|tuple)$|\]$/.test(input.type)) return topic;
+  return asJson(input, AbiParameters.decode([asBytes(input)], topic as Hex.Hex)[0]);
+}
+
+const utf8 = new TextDecoder("utf-8", { ignoreBOM: true });
+
+/** @param value decoded by `asBytes`, because the library drops zero bytes at the start of a text */
+function asJson(parameter: Parameter, value: unknown): unknown {
+  const { type, components } = parameter;
+  if (type.endsWith("]")) {
+    const item = { ...parameter, type: type.slice(0, type.lastIndexOf("[")) };
+    return (value as readonly unknown[]).map((each) => asJson(item, each));
+  }
+  if (components !== undefined) {
+    const parts = components.map((part, at) => asJson(part, (value as readonly unknown[])[at]));
+    if (components.some(({ name }) => name === "")) return parts;
+    return Object.fromEntries(components.map(({ name }, at) => [name, parts[at]]));
+  }
+  if (type === "string") return utf8.decode(Hex.toBytes(value as Hex.Hex));
   return typeof value === "bigint" ? String(value) : value;
 }
 
-function typeIn(item: unknown): unknown {
-  return typeof item === "object" && item !== null && "type" in item ? item.type : undefined;
+function isNamedByTopic(item: unknown): boolean {
+  const { type, anonymous } = Object(item) as Partial<AbiEvent.AbiEvent>;
+  return type === "event" && anonymous !== true;
 }

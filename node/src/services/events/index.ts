@@ -2,10 +2,9 @@
  * Events of the chain that the membership contract is on, as a quorum of members saw them: from any contract, decoded
  * by its ABI. For handlers of events see `handlers.ts`.
  */
-import { isDeepStrictEqual } from "node:util";
 import { reasonOf } from "../../errors.ts";
 import { z } from "../../framework/service.ts";
-import { eventsByTopic } from "./abi.ts";
+import { declarationsIn, eventsByTopic } from "./abi.ts";
 import { follow, membership } from "./daemon.ts";
 import { unprocessed } from "./handlers.ts";
 import { membershipEvents } from "./membership.ts";
@@ -36,10 +35,12 @@ const querySchema = z.object({
   limit: whole.pipe(z.int().min(1).max(1_000)).default(100),
 });
 
+const abi = z.array(z.union([z.string(), z.looseObject({ type: z.string() })])).min(1);
+
 const declared = z.strictObject({
   address: hexIn(40),
-  /** As in Solidity, "event Paid(address indexed to, uint256 amount)", or items of the ABI's JSON. */
-  events: z.array(z.union([z.string(), z.looseObject({ type: z.string() })])).min(1),
+  /** As in Solidity, "event Paid(address indexed to, uint256 amount)", or items of the ABI's JSON; or a whole artifact. */
+  events: z.union([abi, z.looseObject({ abi })]),
   /** The first block to read; by default the newest confirmed one. */
   startBlock: z.int().min(0).optional(),
 });
@@ -122,16 +123,26 @@ export const events = base
       }
       const known = c.sources.get(name);
       const startBlock = c.body.startBlock ?? known?.startBlock ?? c.chainTime.get()?.block ?? 0;
+      const { events: given } = c.body;
       const followed = {
         address: c.body.address,
-        events: topicsOf(c.body.events, c.refuse),
+        events: topicsOf(Array.isArray(given) ? given : given.abi, c.refuse),
         startBlock,
       };
-      if (known === undefined) begin(c, name, followed);
-      else if (!isDeepStrictEqual(known, followed) || !c.chainCursors.has(name)) {
-        const detail =
-          "it follows another contract, or from another block: expected it to be deleted first";
-        c.refuse(409, "source.exists", { name, detail });
+      if (known === undefined) {
+        begin(c, name, followed);
+        return shown(followed);
+      }
+      const refuse = (why: string) => c.refuse(409, "source.exists", { name, detail: why });
+      const cursor =
+        c.chainCursors.get(name) ?? refuse("it is still being deleted: try again soon");
+      const conflict = conflictOf(known, followed);
+      if (conflict !== null) refuse(`${conflict}: expected it to be deleted first`);
+      if (declarationsIn(followed.events).length > declarationsIn(known.events).length) {
+        if (name === membership) refuse("the events of the cluster's own contract are fixed");
+        c.sources.set(name, followed);
+        // Reports that members made without the new events count no more.
+        c.chainCursors.set(name, { ...cursor, version: c.index });
       }
       return shown(followed);
     },
@@ -155,13 +166,24 @@ type Refuse = (status: number, code: string, more: { readonly detail: string }) 
 
 function topicsOf(items: readonly unknown[], refuse: Refuse): Source["events"] {
   try {
-    return eventsByTopic(items);
+    const events = eventsByTopic(items);
+    if (Object.keys(events).length > 0) return events;
+    throw new Error("this ABI has none; for a proxy, give the ABI of the contract behind it");
   } catch (error) {
     const detail = `expected events as in Solidity, or of an ABI's JSON: ${reasonOf(error)}`;
     return refuse(400, "source.abi", { detail });
   }
 }
 
+/** A source may get more events, as a proxy's contract does. @returns what else would change; null if nothing */
+function conflictOf(known: Source, wanted: Source): string | null {
+  if (known.address !== wanted.address) return `it follows another contract, ${known.address}`;
+  if (known.startBlock !== wanted.startBlock) return `it begins at block ${known.startBlock}`;
+  const kept = new Set(declarationsIn(wanted.events));
+  const lost = declarationsIn(known.events).find((event) => !kept.has(event));
+  return lost === undefined ? null : `it also follows "${lost}"`;
+}
+
 function shown({ address, events, startBlock }: Source) {
-  return { address, events: Object.values(events), startBlock };
+  return { address, events: declarationsIn(events), startBlock };
 }

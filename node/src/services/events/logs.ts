@@ -346,7 +346,7 @@ const topicOf = ({ topics }: Answered) => topics[0]?.toLowerCase() ?? "";
 function dataOf(one: Answered, events: Wanted["events"]): string {
   const data = one.data.toLowerCase();
   if (data.length <= dataLengthMax) return data;
-  return shortened(events[topicOf(one)] ?? "", data, dataLengthMax);
+  return shortened(events[topicOf(one)] ?? "", { topics: one.topics, data }, dataLengthMax);
 }
 
 const header = z

@@ -14,6 +14,8 @@ export const chainEvent = z.object({
    * it, texts and lists keep only their start. null if the data does not match the ABI.
    */
   args: z.record(z.string(), z.json()).nullable(),
+  /** Why `args` is null. Events from earlier releases lack it. */
+  mismatch: z.string().optional(),
   /** All hex is in lower case. */
   contract: z.string(),
   block: z.int(),

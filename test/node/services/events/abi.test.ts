@@ -18,7 +18,7 @@ const hash = `0x${"4f".repeat(32)}` as const;
 function shorten(calls: readonly `0x${string}`[], name: string, text: string) {
   const data = AbiParameters.encode(types, [by, calls, [{ name, hash }], text]);
   expect(data.length).toBeGreaterThan(lengthMax);
-  const short = shortened(proposed, data, lengthMax);
+  const short = shortened(proposed, { topics: [], data }, lengthMax);
   expect(short.length).toBeLessThanOrEqual(lengthMax);
   return AbiParameters.decode(types, short as `0x${string}`);
 }
@@ -39,7 +39,9 @@ test("many and long items are cut as far as it takes", () => {
 });
 
 test("nothing is made of what is no such event", () => {
-  expect(shortened(proposed, `0x${"ff".repeat(300_000)}`, lengthMax)).toBe("0x");
+  expect(shortened(proposed, { topics: [], data: `0x${"ff".repeat(300_000)}` }, lengthMax)).toBe(
+    "0x",
+  );
 });
 
 test("what leads to the same bytes again and again is read as no such event", () => {

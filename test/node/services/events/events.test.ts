@@ -240,6 +240,35 @@ test("a contract is followed until it is deleted, and from the start when it com
   expect(confirmed()).toEqual(chain.events());
 });
 
+test("a source takes a whole artifact, and later more events of its contract", async () => {
+  const chain = plainChain();
+  const { cluster, look } = begin(chain);
+  const put = (events: unknown) =>
+    cluster.call("PUT /api/v1/events/sources/:name", {
+      params: { name: "proxy" },
+      body: { address: shop, events, startBlock: 0 },
+    });
+  const upgraded = { type: "event", name: "Upgraded", inputs: [] };
+  expect(put([{ type: "fallback" }]).body).toMatchObject({
+    code: "source.abi",
+    detail: expect.stringContaining("this ABI has none; for a proxy"),
+  });
+  const artifact = { abi: [{ type: "fallback" }, upgraded], bytecode: { object: "0x00" } };
+  expect(put(artifact).body).toMatchObject({ events: ["event Upgraded()"] });
+  chain.mine([1]);
+  await look();
+  chain.mine([2]);
+  expect(put([upgraded, paid]).body).toMatchObject({ events: ["event Upgraded()", paid] });
+  await look();
+  const query = { source: "proxy", limit: "1" };
+  const [newest] = cluster.call("GET /api/v1/events", { query }).body as ChainEvent[];
+  expect(newest).toMatchObject({ name: "Paid", block: chain.events().at(-1)?.block });
+  expect(put([paid]).body).toMatchObject({
+    code: "source.exists",
+    detail: 'it also follows "event Upgraded()": expected it to be deleted first',
+  });
+});
+
 const looks = fc.uniqueArray(fc.nat({ max: 2 }), { minLength: 1 });
 const few = fc.nat({ max: 4 });
 const step = fc.oneof(

@@ -22,5 +22,9 @@ test("the events that are followed are those of the contract, and six that only 
 test("a contract that writes what its ABI does not say holds nothing up", () => {
   const events = eventsByTopic(["event Paid(uint256 amount)"]);
   const read = readerOf(events);
-  expect(read({ topics: Object.keys(events), data: "0x" })).toEqual({ name: "Paid", args: null });
+  expect(read({ topics: Object.keys(events), data: "0x" })).toEqual({
+    name: "Paid",
+    args: null,
+    mismatch: "its data does not have the declared types",
+  });
 });
