@@ -211,6 +211,15 @@ test("a key is edited on what was read, and shows how it came about", async () =
   expect(file.suggestedFilename()).toBe("proof.json");
 });
 
+test("a value whose line ends the field would change cannot be saved", async () => {
+  const body = JSON.stringify({ key: btoa("shop/windows"), value: btoa("one\r\ntwo") });
+  expect((await fetch(`${url(0)}/v3/kv/put`, { method: "POST", body })).status).toBe(200);
+  const page = await open(0, "#store/shop%2Fwindows");
+  await page.getByText("editing would change its line ends").waitFor();
+  expect(await page.getByLabel("Value").isEditable()).toBe(false);
+  expect(await page.getByRole("button", { name: "Save" }).isDisabled()).toBe(true);
+});
+
 test("a job is followed from its funding to the proof that pays for it", async () => {
   const page = await open(0, "#jobs");
   await page.getByText("npm run demo -- work").waitFor();

@@ -101,23 +101,28 @@ function keyForm({ save, remove, proof, reload }) {
     focus: () => title.focus(),
     present(key, held) {
       const bytes = fromBase64(held?.value);
-      const isText = textOf(bytes) !== null;
       setText(title, shownAs(key));
-      setText(state, describe(held, isText));
+      setText(state, describe(held, bytes));
       value.value = shownAs(bytes);
-      value.readOnly = !isText;
-      saving.disabled = !isText;
+      // The field turns every line end into a line feed, and would save that.
+      const isEditable = textOf(bytes) !== null && !bytes.includes(carriageReturn);
+      value.readOnly = !isEditable;
+      saving.disabled = !isEditable;
       removing.disabled = held === null;
     },
   };
 }
 
-function describe(held, isText) {
+const carriageReturn = 13;
+
+function describe(held, bytes) {
   if (held === null) return "It holds nothing yet.";
   const { mod_revision: revision, version, lease } = held;
   const times = version === "1" ? "once" : `${count(version)} times`;
   const parts = [`Revision ${count(revision)}, written ${times}`];
   if (lease !== undefined) parts.push("ends with its lease");
-  if (!isText) parts.push("no text, so it is shown as hex");
+  if (textOf(bytes) === null) parts.push("no text, so it is shown as hex");
+  else if (bytes.includes(carriageReturn))
+    parts.push("read-only here, as editing would change its line ends");
   return `${parts.join("; ")}.`;
 }
