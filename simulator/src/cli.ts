@@ -1,9 +1,11 @@
 /** The command line: options, their defaults, and which of them exclude each other. */
+
 import { resolve } from "node:path";
 import { Command, Option } from "commander";
 import { type AgentVersion, parseAgentVersion } from "./agentVersion.ts";
 import { defaultAppCompose } from "./app.ts";
 import { faultHelp } from "./faults.ts";
+import { type GatewaySettings, gatewayLimits } from "./gateway.ts";
 import { inventedImage, type OsImage } from "./measurement/osImage.ts";
 import type { MeasuredEvent } from "./measurement/register.ts";
 import {
@@ -12,8 +14,10 @@ import {
   type Faults,
   fault,
   freeName,
+  gatewayRoute,
   instanceCount,
   instanceName,
+  limit,
   mode,
   mrtd,
   noFaults,
@@ -56,6 +60,10 @@ type Options = {
   readonly pccsPort: number | null;
   readonly pccsHost: string;
   readonly tcbLevels: IntelModel;
+  readonly gatewayRoute: GatewaySettings["routes"];
+  readonly gatewayTotalMs: number;
+  readonly gatewayIdleMs: number;
+  readonly gatewayConnections: number;
   readonly faultControl?: true;
   readonly logLevel: string;
   readonly printIdentity?: true;
@@ -85,6 +93,12 @@ export function parseCommandLine(args: readonly string[]): CommandLine {
     collateralFaults: options.fault.collateral,
     printIdentity: options.printIdentity ?? false,
     instanceNames,
+    gateway: {
+      routes: options.gatewayRoute,
+      totalMs: options.gatewayTotalMs,
+      idleMs: options.gatewayIdleMs,
+      connectionsMax: options.gatewayConnections,
+    },
     tcp: tcpPort === null ? null : { host: tcpHost, port: tcpPort },
     pccs:
       pccsPort === null
@@ -115,6 +129,7 @@ function defineCommand(): Command {
     appOptions(),
     machineOptions(),
     attestationOptions(),
+    gatewayOptions(),
     processOptions(),
   ];
   for (const option of groups.flat()) command.addOption(option);
@@ -205,6 +220,23 @@ function attestationOptions(): readonly Option[] {
   ];
 }
 
+function gatewayOptions(): readonly Option[] {
+  return [
+    new Option("--gateway-route <port:target>", "pass a port on, as dstack's gateway; repeatable")
+      .argParser(gatewayRoute)
+      .default([], "none"),
+    new Option("--gateway-total-ms <ms>", "it ends every connection after this time")
+      .argParser(limit)
+      .default(gatewayLimits.totalMs, "five hours"),
+    new Option("--gateway-idle-ms <ms>", "and a silent one after this time")
+      .argParser(limit)
+      .default(gatewayLimits.idleMs, "ten minutes"),
+    new Option("--gateway-connections <count>", "how many it takes, over all routes")
+      .argParser(limit)
+      .default(gatewayLimits.connectionsMax),
+  ];
+}
+
 function processOptions(): readonly Option[] {
   return [
     new Option("--log-level <level>", "of the JSON log on standard output")
@@ -226,7 +258,9 @@ function checkOptions(command: Command, options: Options, names: readonly string
   }
   if (pccsPort !== null) return;
   const [collateralFault] = faults.collateral;
-  if (names.length === 0) command.error("error: --instances 0 serves nothing without --pccs-port");
+  if (names.length === 0 && options.gatewayRoute.length === 0) {
+    command.error("error: --instances 0 serves nothing without --pccs-port or --gateway-route");
+  }
   if (faultControl) command.error("error: --fault-control controls nothing without --pccs-port");
   if (collateralFault !== undefined) {
     command.error(`error: --fault ${collateralFault} is nowhere seen without --pccs-port`);

@@ -1,9 +1,10 @@
 /** Sockets and ports, from a name in the file system to a server that answers on it. */
 import { chmod, lstat, unlink } from "node:fs/promises";
-import type { Server } from "node:http";
-import { connect } from "node:net";
+import { connect, type Server as TcpServer } from "node:net";
 import { dirname } from "node:path";
 import { makeFolder } from "../../node/src/folder.ts";
+
+export type Server = TcpServer & { closeAllConnections(): void };
 
 export type Address =
   | { readonly kind: "socket"; readonly path: string; readonly mode: number | null }

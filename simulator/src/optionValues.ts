@@ -14,6 +14,7 @@ import {
   type QuoteFault,
   quoteFaultNames,
 } from "./faults.ts";
+import type { GatewaySettings } from "./gateway.ts";
 import { parseBootLog } from "./measurement/osImage.ts";
 import { type MeasuredEvent, registerBytes } from "./measurement/register.ts";
 
@@ -89,6 +90,23 @@ export function agentVersion(text: string): AgentVersion {
 }
 
 /** The text is checked here, so that a bad file is refused like any other bad option. */
+export function gatewayRoute(
+  text: string,
+  earlier: GatewaySettings["routes"],
+): GatewaySettings["routes"] {
+  const [, from, to] = /^(\d+):(\d+)$/.exec(text) ?? [];
+  if (from === undefined || to === undefined || Number(from) === Number(to)) {
+    throw new InvalidArgumentError("Expected two different ports, such as 9081:8081.");
+  }
+  return [...earlier, { port: port(from), target: port(to) }];
+}
+
+/** The largest one still fits a timer. */
+export function limit(text: string): number {
+  if (/^[1-9]\d{0,8}$/.test(text)) return Number(text);
+  throw new InvalidArgumentError("Expected a whole number from 1 to 999999999.");
+}
+
 export function readCompose(path: string): Uint8Array {
   return fileContent(path, "a JSON object", (raw) => {
     parseCompose(raw);

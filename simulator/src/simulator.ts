@@ -2,16 +2,17 @@
  * All instances of one app, each on its own sockets and, where asked for, its own port; and the
  * service that verifiers of their quotes ask.
  */
-import type { Server } from "node:http";
+
 import { join } from "node:path";
 import { bytesToHex } from "@noble/hashes/utils";
 import type { Logger } from "pino";
 import { type App, type AppSettings, createApp } from "./app.ts";
 import type { CollateralFault } from "./faults.ts";
+import { type GatewaySettings, gatewayHost, gatewayServers } from "./gateway.ts";
 import { createAgentServer, type Service } from "./http/server.ts";
 import { createInstance, type Instance } from "./instance.ts";
 import { kmsRootAddress } from "./keys/kms.ts";
-import { type Address, close, listen } from "./listen.ts";
+import { type Address, close, listen, type Server } from "./listen.ts";
 import type { OsImage } from "./measurement/osImage.ts";
 import { replayRegister } from "./measurement/register.ts";
 import type { IntelModel } from "./pccs/intelLevels.ts";
@@ -35,6 +36,7 @@ export type SimulatorSettings = AppSettings & {
   /** The real model whose TCB levels apply to the simulated devices. */
   readonly tcbLevels: IntelModel;
   readonly collateralFaults: readonly CollateralFault[];
+  readonly gateway?: GatewaySettings;
 };
 
 /** The facts about the instances that others must know beforehand. Hex has no `0x`, as dstack writes it. */
@@ -94,6 +96,7 @@ export async function startSimulator(
   const listeners = [
     ...instances.flatMap((instance, i) => listenersOf(settings, instance, i, logger)),
     ...pccsListeners(settings, app, logger),
+    ...gatewayListeners(settings),
   ];
   const stop = async (): Promise<void> => {
     await Promise.all(listeners.map(({ server }) => close(server)));
@@ -150,6 +153,14 @@ function pccsListeners(settings: SimulatorSettings, app: App, logger: Logger): r
   const { host, port, isControlled } = pccs;
   const server = createPccsServer({ pki: app.pki, levelsOf, faults, isControlled, logger });
   return [{ server, address: { kind: "tcp", host, port } }];
+}
+
+function gatewayListeners({ gateway }: SimulatorSettings): readonly Listener[] {
+  if (gateway === undefined) return [];
+  return gatewayServers(gateway).map(({ server, port }) => ({
+    server,
+    address: { kind: "tcp", host: gatewayHost, port },
+  }));
 }
 
 function identityOf(

@@ -2,10 +2,9 @@
 
 import { once } from "node:events";
 import { createServer, type Server, type ServerResponse } from "node:http";
+import type { RpcCall, Tamper } from "../../scripts/testbed/network/rpcProxy.ts";
 
-export type RpcCall = { readonly method: string; readonly params: readonly unknown[] };
-/** Returns the answer's JSON text, changed or replaced. With `null` the call is never answered. */
-export type Tamper = (call: RpcCall, answer: () => Promise<string>) => Promise<string | null>;
+export type { RpcCall, Tamper };
 
 export type RpcProxy = {
   readonly url: string;

@@ -75,7 +75,15 @@ export function addLeverCommands(command: Command, decide: Decide): void {
 type PartitionOptions = Partial<Pick<Partition, "from" | "oneWay" | "stay">>;
 
 const lies = ["mandate", "leader", "roster"] as const;
-const answers = ["true", "away", "hangs", "slow"] as const satisfies readonly RpcBehaviour[];
+const answers = [
+  "true",
+  "away",
+  "hangs",
+  "slow",
+  "over-limit",
+  "indexing",
+  "late-logs",
+] as const satisfies readonly RpcBehaviour[];
 
 function addRpcCommands(command: Command, pull: (target: Target, act: LeverAct) => void): void {
   command
@@ -91,7 +99,9 @@ function addRpcCommands(command: Command, pull: (target: Target, act: LeverAct) 
     );
   command
     .command("rpc")
-    .description("its RPC endpoint is away, never answers, is slow; or tells the truth again")
+    .description(
+      "its RPC endpoint fails, or acts as real providers do at times; or tells the truth again",
+    )
     .argument("<target>", "a node", targetOf)
     .addArgument(new Argument("<how>", "what it does").choices(answers))
     .action((target: Target, behaviour: (typeof answers)[number]) =>

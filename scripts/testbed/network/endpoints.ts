@@ -4,6 +4,7 @@ import type { Command } from "../../lib/child.ts";
 import type { Mark, RpcBehaviour } from "../cluster/control/words.ts";
 import { host } from "../cluster/ports.ts";
 import { lieAbout } from "./lies.ts";
+import { lateLogs, overDailyLimit, stillIndexing } from "./providers.ts";
 import { type RpcMode, startRpcProxy } from "./rpcProxy.ts";
 
 export type Endpoints = {
@@ -18,12 +19,16 @@ export type Endpoints = {
 };
 
 const slowMs = 1_500;
+const lateBlocks = 5;
 
 export const rpcWords: Readonly<Record<RpcBehaviour, string>> = {
   true: "tells the truth",
   away: "is away",
   hangs: "takes calls and never answers",
   slow: `takes ${slowMs} ms for each answer`,
+  "over-limit": "refuses all calls, as over its daily limit",
+  indexing: "refuses receipts, as while it indexes",
+  "late-logs": `has logs ${lateBlocks} blocks late`,
   "lies-mandate": "lies about the mandate",
   "lies-leader": "lies about the leader",
   "lies-successor": "lies about the leader",
@@ -61,7 +66,8 @@ export async function openEndpoints(chainUrl: () => string, at = host): Promise<
     marksOn(number) {
       const behaviour = behaviours.get(number) ?? "true";
       if (behaviour === "true") return [];
-      return [{ text: `RPC ${rpcWords[behaviour]}`, hampers: behaviour !== "slow" }];
+      const hampers = behaviour !== "slow" && behaviour !== "late-logs";
+      return [{ text: `RPC ${rpcWords[behaviour]}`, hampers }];
     },
     close: () => proxy.close(),
   };
@@ -75,6 +81,12 @@ function modeOf(behaviour: RpcBehaviour, nth: number): RpcMode {
       return { kind: behaviour };
     case "slow":
       return { kind: "slow", ms: slowMs };
+    case "over-limit":
+      return { kind: "provider", tamper: overDailyLimit };
+    case "indexing":
+      return { kind: "provider", tamper: stillIndexing };
+    case "late-logs":
+      return { kind: "provider", tamper: lateLogs(lateBlocks) };
     case "lies-mandate":
       return { kind: "lies", lie: lieAbout("mandate", nth) };
     case "lies-leader":

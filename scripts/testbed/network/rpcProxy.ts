@@ -6,6 +6,8 @@ import { listen } from "./peerProxy.ts";
 export type RpcCall = { readonly method: string; readonly params: readonly unknown[] };
 /** Turns the JSON text of the true answer into the false one. */
 export type Lie = (call: RpcCall, truth: string) => string;
+/** Returns the answer's JSON text, changed or replaced. With `null` the call is never answered. */
+export type Tamper = (call: RpcCall, answer: () => Promise<string>) => Promise<string | null>;
 export type RpcMode =
   | { readonly kind: "true" }
   /** Connections end at once. */
@@ -13,6 +15,7 @@ export type RpcMode =
   /** Calls are taken and never answered. */
   | { readonly kind: "hangs" }
   | { readonly kind: "slow"; readonly ms: number }
+  | { readonly kind: "provider"; readonly tamper: Tamper }
   | { readonly kind: "lies"; readonly lie: Lie };
 
 export type RpcProxy = {
@@ -43,12 +46,18 @@ export async function startRpcProxy(options: {
     const body = await textOf(incoming);
     if (mode.kind === "away") answer.destroy();
     if (mode.kind === "away" || mode.kind === "hangs") return;
-    const truth = await passOn(body);
-    const shown =
-      mode.kind === "lies" ? mode.lie(callSchema.parse(JSON.parse(body)), truth) : truth;
+    const shown = await answerTo(body, mode);
+    if (shown === null) return;
     const send = () => answer.writeHead(200, { "content-type": "application/json" }).end(shown);
     if (mode.kind === "slow") setTimeout(send, mode.ms);
     else send();
+  }
+
+  async function answerTo(body: string, mode: RpcMode): Promise<string | null> {
+    const call = () => callSchema.parse(JSON.parse(body));
+    if (mode.kind === "provider") return await mode.tamper(call(), () => passOn(body));
+    const truth = await passOn(body);
+    return mode.kind === "lies" ? mode.lie(call(), truth) : truth;
   }
 
   function passOn(body: string): Promise<string> {

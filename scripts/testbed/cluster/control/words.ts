@@ -22,6 +22,9 @@ export const rpcBehaviours = [
   "away",
   "hangs",
   "slow",
+  "over-limit",
+  "indexing",
+  "late-logs",
   "lies-mandate",
   /** Says that another member leads, or that the same one was named again. */
   "lies-leader",

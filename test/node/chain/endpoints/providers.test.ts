@@ -12,7 +12,7 @@ import {
   overDailyLimit,
   overRateLimit,
   stillIndexing,
-} from "../../../support/providers.ts";
+} from "../../../../scripts/testbed/network/providers.ts";
 import { type RpcProxy, startRpcProxy, type Tamper } from "../../../support/rpcProxy.ts";
 import { bootKeyOf, startWorld, type World } from "../nodes.ts";
 

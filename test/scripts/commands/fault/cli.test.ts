@@ -28,6 +28,7 @@ test.for([
   ["clock 2 0", lever({ kind: "clock", offMs: 0 }, 2)],
   ["lies 2", lever({ kind: "rpc", behaviour: "lies-mandate" }, 2)],
   ["lies 2 roster", lever({ kind: "rpc", behaviour: "lies-roster" }, 2)],
+  ["rpc 2 late-logs", lever({ kind: "rpc", behaviour: "late-logs" }, 2)],
   ["rpc 2 hangs", lever({ kind: "rpc", behaviour: "hangs" }, 2)],
   ["handover 2", { kind: "handover", to: 2 }],
   ["chain stop", { kind: "chain", act: "stop" }],

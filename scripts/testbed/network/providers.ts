@@ -1,4 +1,4 @@
-/** Makes `startRpcProxy` behave as real endpoints do: `proxy.tamper(overDailyLimit)`. */
+/** What real RPC endpoints do at times, for a proxy before a development chain. */
 import type { RpcCall, Tamper } from "./rpcProxy.ts";
 
 /** As Infura, when the calls of the day are used up. */

@@ -1,0 +1,92 @@
+/** The gateway's five hours pass by a false clock. All sockets are real. */
+import { once } from "node:events";
+import { type AddressInfo, connect, createServer, type Socket } from "node:net";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { parseCommandLine } from "../../simulator/src/cli.ts";
+import {
+  type GatewaySettings,
+  gatewayHost,
+  gatewayLimits,
+  gatewayServers,
+} from "../../simulator/src/gateway.ts";
+import { close, listen } from "../../simulator/src/listen.ts";
+import { alice, bob, eventually, startPeer } from "../node/transport/support.ts";
+
+/** @returns the gateway's port for each target */
+async function startGateway(targets: readonly number[], limits: Partial<GatewaySettings> = {}) {
+  const routes = targets.map((target) => ({ port: 0, target }));
+  const ports: number[] = [];
+  for (const { server } of gatewayServers({ ...gatewayLimits, ...limits, routes })) {
+    await listen(server, { kind: "tcp", host: gatewayHost, port: 0 });
+    onTestFinished(() => close(server));
+    ports.push((server.address() as AddressInfo).port);
+  }
+  return ports;
+}
+
+async function startEcho(): Promise<number> {
+  const server = createServer((socket) => socket.on("error", () => undefined).pipe(socket));
+  await once(server.listen(0, gatewayHost), "listening");
+  onTestFinished(() => void server.close());
+  return (server.address() as AddressInfo).port;
+}
+
+const dial = (port = 0) => connect(port, gatewayHost).on("error", () => undefined);
+
+/** @returns false if the gateway has hung up */
+function echoes(socket: Socket): Promise<boolean> {
+  return new Promise((resolve) => {
+    if (socket.destroyed) resolve(false);
+    socket.once("data", () => resolve(true)).once("close", () => resolve(false));
+    socket.write("x");
+  });
+}
+
+test("the gateway hangs up after five hours", async () => {
+  const [port] = await startGateway([await startEcho()]);
+  vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
+  onTestFinished(() => void vi.useRealTimers());
+  const socket = dial(port);
+  expect(await echoes(socket)).toBe(true);
+  vi.advanceTimersByTime(5 * 3_600_000 - 1);
+  expect(await echoes(socket)).toBe(true);
+  vi.advanceTimersByTime(1);
+  expect(await echoes(socket)).toBe(false);
+});
+
+test("the gateway ends a silent connection", async () => {
+  const [port] = await startGateway([await startEcho()], { idleMs: 1 });
+  const socket = dial(port).resume();
+  await once(socket, "close");
+  expect(await echoes(socket)).toBe(false);
+});
+
+test("the gateway counts the connections of all ports together", async () => {
+  const echo = await startEcho();
+  const [first, second] = await startGateway([echo, echo], { connectionsMax: 1 });
+  expect(await echoes(dial(first))).toBe(true);
+  expect(await echoes(dial(second))).toBe(false);
+});
+
+test("members whose channel the gateway ends connect again, each time", async () => {
+  const members = await Promise.all([startPeer(alice), startPeer(bob)]);
+  const targets = members.map(({ address }) => Number(address.peerEndpoint.split(":")[1]));
+  const ports = await startGateway(targets, { totalMs: 1_000 });
+  const roster = members.map(({ address }, at) => ({
+    ...address,
+    peerEndpoint: `${gatewayHost}:${ports[at]}`,
+  }));
+  for (const { peers } of members) peers.setRoster(roster);
+  await eventually(() => members.every(({ connected }) => connected.length >= 3), 30_000);
+  for (const { disconnected } of members) expect(disconnected.length).toBeGreaterThanOrEqual(2);
+}, 40_000);
+
+test("the command line sets routes and limits", () => {
+  const args = ["--instances", "0", "--gateway-route", "9081:8081", "--gateway-idle-ms", "50"];
+  expect(parseCommandLine(args).gateway).toEqual({
+    routes: [{ port: 9_081, target: 8_081 }],
+    totalMs: 18_000_000,
+    idleMs: 50,
+    connectionsMax: 2_000,
+  });
+});
