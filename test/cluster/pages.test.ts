@@ -30,8 +30,10 @@ test.skipIf(!hasEtcdctl)("examples in the pages do on a cluster what they promis
   for (const { page, has, shows } of examples) {
     const typed = shellIn(page, has)
       .replace(/:808([123])/g, (_, digit) => `:${basePort + Number(digit) - 1}`)
-      .replaceAll("npx dstack-cluster", resolve("scripts/dstack-cluster.js"));
-    const { stdout } = await promisify(execFile)("bash", ["-ec", typed], { cwd: folder, env });
+      .replaceAll("npx dstack-cluster", resolve("scripts/dstack-cluster.js"))
+      .replaceAll("$PWD/scripts", resolve("scripts"));
+    const args = ["-O", "expand_aliases", "-ec", typed];
+    const { stdout } = await promisify(execFile)("bash", args, { cwd: folder, env });
     expect(stdout, page).toContain(shows);
     if (page === "README.md") await fault("heal");
   }
