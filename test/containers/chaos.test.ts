@@ -4,7 +4,7 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { chaosEnvironment } from "../../scripts/commands/chaos/environment.ts";
+import { chaosEnvironment } from "../../scripts/commands/chaos/main.ts";
 import { whileStill } from "../../scripts/testbed/breakable.ts";
 import { clonedMark } from "../../scripts/testbed/cluster/control/faults.ts";
 import { serves, whyNotServing } from "../../scripts/testbed/cluster/node.ts";

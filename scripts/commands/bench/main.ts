@@ -11,7 +11,6 @@ import { makeFolder } from "../../../node/src/folder.ts";
 import { exitCodes, type Result } from "../../lib/command.ts";
 import { complain } from "../../lib/terminal.ts";
 import { type BenchOptions, parseBenchOptions } from "./cli.ts";
-import { combine } from "./combine.ts";
 import { findEtcd, startEtcd } from "./etcd.ts";
 import { workloads } from "./load/etcd/load.ts";
 import { startOurs } from "./ours.ts";
@@ -22,7 +21,7 @@ import { measureRecoveries, measureRecovery } from "./recovery/measure.ts";
 import { reportRecovery } from "./recovery/report.ts";
 import { type Failovers, type Figures, type MemberUse, reportOf } from "./report.ts";
 import type { Subject } from "./subject.ts";
-import { type Measurement, measure, type Step, usagesOf } from "./throughput.ts";
+import { combine, type Measurement, measure, type Step, usagesOf } from "./throughput.ts";
 
 const outputDir = resolve(".bench");
 /** Each load is run this often when two subjects take turns: A B B A A B. */

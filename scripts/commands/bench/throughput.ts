@@ -1,5 +1,6 @@
 /** Load on a service, and its cost for the members. */
 
+import { percentile } from "../../lib/percentile.ts";
 import { type Usage, usageOf } from "../../lib/usage.ts";
 import type { ClosedLoopResult } from "./load/closedLoop.ts";
 import type { Workload } from "./load/etcd/load.ts";
@@ -43,4 +44,29 @@ export async function measure(subject: Subject, step: Step): Promise<Measurement
 /** The usage of each member, in their order; null for one that does not run. */
 export function usagesOf({ members }: Subject): readonly (Usage | null)[] {
   return members.map(usageOf);
+}
+
+/** Combines several runs of a load: the sum of failures, the highest maximum, else medians. */
+export function combine(runs: readonly Measurement[]): Measurement {
+  const [first] = runs;
+  if (first === undefined) throw new Error("there is no run to combine");
+  const median = (figureOf: (run: Measurement) => number) =>
+    percentile(
+      runs.map(figureOf).sort((a, b) => a - b),
+      0.5,
+    );
+  return {
+    ...first,
+    perSecond: median((run) => run.perSecond),
+    latencyMs: {
+      p50: median(({ latencyMs }) => latencyMs.p50),
+      p99: median(({ latencyMs }) => latencyMs.p99),
+      max: Math.max(...runs.map(({ latencyMs }) => latencyMs.max)),
+    },
+    failed: runs.reduce((sum, run) => sum + run.failed, 0),
+    cpuMicros: {
+      leader: median(({ cpuMicros }) => cpuMicros.leader),
+      all: median(({ cpuMicros }) => cpuMicros.all),
+    },
+  };
 }

@@ -10,7 +10,6 @@ import type { Ability, Subject, SubjectOptions } from "../../testbed/subject.ts"
 import { containersLack } from "../../testbed/subject.ts";
 import { type ChaosOptions, parseChaosOptions } from "./cli.ts";
 import { closeConnections } from "./clients/call.ts";
-import { chaosEnvironment } from "./environment.ts";
 import { judge } from "./judge/judge.ts";
 import { plainSchedule, writeReport } from "./report/files.ts";
 import { createProgressLine } from "./report/progress.ts";
@@ -117,3 +116,12 @@ function interruption(): AbortSignal {
   }
   return abort.signal;
 }
+
+/** Settings of the nodes under test: everything that a run should see happens within a minute. */
+export const chaosEnvironment = {
+  CALL_MS_MAX: "2000",
+  CHAIN_POLL_MS: "250",
+  CHECKPOINT_MS: "500",
+  ANCHOR_EVERY_MS: "2000",
+  SNAPSHOT_EVERY: "1000",
+} as const;

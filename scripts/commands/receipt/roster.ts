@@ -58,7 +58,6 @@ const rosterSchema = z.discriminatedUnion("format", [
 const firstReleaseSchema = z.object({ format: z.literal(1), term: count, coldTerm: count });
 
 export type SavedRoster = Readonly<z.infer<typeof rosterSchema>>;
-export type RosterMember = SavedRoster["members"][number];
 
 const blockSchema = z.object({ number: hexNumber, hash: hexText });
 const clusterFunction = AbiFunction.fromAbi(membershipAbi, "cluster");

@@ -14,7 +14,6 @@ import { findBasePort } from "../../testbed/cluster/ports.ts";
 import { parseSoakOptions, type SoakOptions } from "./cli.ts";
 import { counterAt, startLoad } from "./load.ts";
 import { reportOf } from "./report.ts";
-import { keepRestarting } from "./restarts.ts";
 import { sampleNode } from "./sampler.ts";
 import { type Sample, series } from "./series.ts";
 import { accountsOf, findingsOf, isWell, warmUpOf } from "./verdict.ts";
@@ -23,6 +22,7 @@ const settleMs = 60_000;
 const serveMs = 60_000;
 const secondsPerHour = 3_600;
 const msPerSecond = 1_000;
+const msPerMinute = 60_000;
 
 export async function main(args: readonly string[]): Promise<Result> {
   const options = parseSoakOptions(args);
@@ -105,4 +105,30 @@ function endEarly(): AbortSignal {
     process.once(signal, () => abort.abort(new Error(`ended by ${signal}`)));
   }
   return abort.signal;
+}
+
+/**
+ * Restarts one node after another. Each serves again before the next restart.
+ *
+ * @param everyMinutes null: none
+ * @returns the number of restarts, once `signal` has ended them
+ * @throws StartError if a node does not come back
+ */
+async function keepRestarting(
+  cluster: Cluster,
+  everyMinutes: number | null,
+  signal: AbortSignal,
+): Promise<number> {
+  if (everyMinutes === null) return 0;
+  let restarts = 0;
+  for (;;) {
+    await delay(everyMinutes * msPerMinute, undefined, { signal }).catch(() => undefined);
+    if (signal.aborted) return restarts;
+    const positions = cluster.positions();
+    const position = positions[restarts % positions.length] ?? 0;
+    await cluster.kill(position, "SIGTERM");
+    await cluster.restart(position);
+    await cluster.waitUntilServing(serveMs, [position]);
+    restarts += 1;
+  }
 }

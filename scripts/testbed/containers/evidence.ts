@@ -23,11 +23,6 @@ export function reportsIn(name: string, { stdout, stderr }: Printed): NodeReport
   };
 }
 
-/** The number of boots in such a log. */
-export function bootCount({ stdout }: Printed): number {
-  return stdout.split("\n").filter((line) => startLine.test(line)).length;
-}
-
 function bootsIn(name: string, stdout: string): readonly string[] {
   const boots: string[][] = [];
   for (const line of stdout.split("\n")) {

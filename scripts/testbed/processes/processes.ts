@@ -1,9 +1,19 @@
 /** The cluster that `npm start` runs. Faults are up to its starter, or are done on its disks. */
 
+import { existsSync } from "node:fs";
+import { rename, rm } from "node:fs/promises";
+import { join } from "node:path";
 import { rpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { makePrivateFolder } from "../../../node/src/folder.ts";
 import { ChangeError } from "../../lib/failure.ts";
 import { becomes } from "../../lib/wait.ts";
-import { type Breakable, type CloneFaults, cloneReadyWithinMs } from "../breakable.ts";
+import {
+  type Breakable,
+  type CloneFaults,
+  cloneReadyWithinMs,
+  type DiskFaults,
+  noSavedDisk,
+} from "../breakable.ts";
 import { blocksOf, handOver } from "../chain/blocks.ts";
 import { findContracts } from "../chain/contracts.ts";
 import { recordOfRunning } from "../cluster/control/client.ts";
@@ -12,9 +22,9 @@ import type { FaultRequest, Note } from "../cluster/control/words.ts";
 import type { Layout } from "../cluster/layout.ts";
 import { statusAt } from "../cluster/members/status.ts";
 import { nodeName, nodeUrl, rpcUrlOf } from "../cluster/node.ts";
+import { copyInto, emptyFolder } from "../disks.ts";
 import { cloneDisk, cloneUrl } from "../network/levers.ts";
 import { localAgents } from "./agents.ts";
-import { copyDisk, localDisks } from "./disks.ts";
 import { observe } from "./observe.ts";
 
 /** The part that runs the processes: in this process, or at the other end of a socket. */
@@ -99,4 +109,35 @@ function localClones(layout: Layout, { carryOut }: Starter): CloneFaults {
       }
     },
   };
+}
+
+/** The disks of local nodes: folders. */
+export function localDisks(layout: Layout, say: (line: string) => void): DiskFaults {
+  const diskOf = (number: number) => layout.nodeDir(nodeName(number));
+  const savedOf = (number: number) => join(layout.savedDir, nodeName(number));
+  return {
+    async save(number) {
+      // The new copy replaces the old one only once it is complete.
+      const next = `${savedOf(number)}.next`;
+      await copyDisk(diskOf(number), next);
+      await rm(savedOf(number), { recursive: true, force: true });
+      await rename(next, savedOf(number));
+      say(`${nodeName(number)}'s disk kept below ${layout.savedDir}`);
+    },
+    async requireSaved(number) {
+      if (!existsSync(savedOf(number))) throw noSavedDisk(number);
+    },
+    async restore(number) {
+      await emptyFolder(diskOf(number));
+      await copyInto(savedOf(number), diskOf(number));
+    },
+    wipe: (number) => emptyFolder(diskOf(number)),
+  };
+}
+
+/** Copies into a folder of its own. Nobody may write to the disk meanwhile. */
+export async function copyDisk(from: string, to: string): Promise<void> {
+  await rm(to, { recursive: true, force: true });
+  await makePrivateFolder(to);
+  await copyInto(from, to);
 }

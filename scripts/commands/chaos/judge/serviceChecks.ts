@@ -1,7 +1,7 @@
 /** Whether clients were served through the faults, and again after each. */
 import { isWrite } from "../history.ts";
 import type { Strike } from "../nemesis.ts";
-import { tooLate } from "./busyMachine.ts";
+import type { ProcessorSpan } from "../observe/processor.ts";
 import type { Evidence } from "./evidence.ts";
 import { allOf, type Findings, onlyViolations } from "./findings.ts";
 
@@ -47,4 +47,23 @@ export function wellAgain({ stuck, strikes, processor }: Evidence): Findings {
   }
   const fromNs = last?.healedNs ?? 0;
   return tooLate(stuck, processor, { fromNs, toNs: Number.POSITIVE_INFINITY });
+}
+
+type Times = { readonly fromNs: number; readonly toNs: number };
+
+/**
+ * Above this share of time spent waiting for a processor, lateness proves nothing.
+ * Measured on two cores: nodes bear 0.3, with 20 busy processes.
+ */
+const waitedMax = 0.5;
+
+/** Something was late, or missing: a violation, unless the machine had no time for it. */
+function tooLate(text: string, spans: readonly ProcessorSpan[], { fromNs, toNs }: Times): Findings {
+  const within = spans.filter((span) => span.toNs > fromNs && span.fromNs < toNs);
+  const total = within.reduce((sum, span) => sum + span.toNs - span.fromNs, 0);
+  const waited = within.reduce((sum, { waitedNs }) => sum + waitedNs, 0);
+  if (waited <= waitedMax * total) return { violations: [text], unknown: [] };
+  const share = Math.round((100 * waited) / total);
+  const why = `the machine was too busy to tell: meanwhile chaos itself waited ${share} % of the time for a processor`;
+  return { violations: [], unknown: [`${text}; ${why}`] };
 }

@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { parseReleaseOptions } from "../../../../scripts/commands/release/releaseCli.ts";
-import { checkText, releaseText } from "../../../../scripts/commands/release/releaseReport.ts";
+import { checkText, releaseText } from "../../../../scripts/commands/release/releaseMain.ts";
 import { runCommand } from "../../run.ts";
 import { digest, releaseOf } from "./samples.ts";
 

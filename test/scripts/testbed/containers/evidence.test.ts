@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { bootCount, reportsIn } from "../../../../scripts/testbed/containers/evidence.ts";
+import { reportsIn } from "../../../../scripts/testbed/containers/evidence.ts";
 
 const line = (said: Readonly<Record<string, unknown>>) => JSON.stringify({ pid: 1, ...said });
 const start = line({ version: "0.1.0", msg: "starting" });
@@ -13,7 +13,6 @@ test("two boots of a container, of one process id, are two boots", () => {
     { node: "node1", boot: "boot 1", term: 4 },
     { node: "node1", boot: "boot 2", term: 4 },
   ]);
-  expect(bootCount(log)).toBe(2);
 });
 
 test("an end that a boot chose is told, and a crash of any boot", () => {
