@@ -1,4 +1,4 @@
-/** protocol.md, 4.8, 4.11, 4.12, 4.16 and 4.17: whose promises a leader needs, and when it serves. */
+/** protocol.md, 4.8, 4.11, 4.12 and 4.16: whose promises a leader needs, and when it serves. */
 import { expect, test } from "vitest";
 import type { Entry } from "../../../../node/src/consensus/state/entry.ts";
 import { type Boot, noHash, term } from "../../../../node/src/consensus/state/ids.ts";
