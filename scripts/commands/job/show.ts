@@ -1,10 +1,12 @@
 /** Shows a creator the state of a job. */
+
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import * as Value from "ox/Value";
 import { RefusedError } from "../../../node/client/index.ts";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { makeFolder } from "../../../node/src/folder.ts";
+import { mayRetake } from "../../../node/src/services/jobs/lifecycle.ts";
 import { columns } from "../../lib/columns.ts";
 import type { Content } from "../work/content.ts";
 import type { Market } from "../work/market.ts";
@@ -26,7 +28,7 @@ export type Shown = {
   /** CIDs. */
   readonly result: readonly string[];
   readonly lastError: string | null;
-  /** Workers that have failed at it, or fallen silent. They do not get it again. */
+  /** Workers that have failed at it, or fallen silent. */
   readonly failedBy?: readonly string[];
   readonly disputeReason: string | null;
   /** `book`: the contract that has its money; `closedIn`: the transaction that paid it out, or null. */
@@ -93,12 +95,13 @@ export function textOf(job: Looked): string {
   return [id, ...columns(known), ...printed].join("\n");
 }
 
-function nextOf({ id, status, endsAt, chain, failedBy = [] }: Shown): string {
+function nextOf({ id, status, endsAt, chain, lastError, failedBy = [] }: Shown): string {
   // A creator can name a deadline that no calendar has.
   const until = endsAt > 8.64e12 ? "for ever" : `until ${new Date(endsAt * 1_000).toISOString()}`;
   switch (status) {
     case "open": {
-      const other = failedBy.length === 0 ? "" : ` other than ${failedBy.join(", ")}`;
+      const out = failedBy.filter((worker) => worker !== mayRetake({ failedBy, lastError }));
+      const other = out.length === 0 ? "" : ` other than ${out.join(", ")}`;
       return `it waits for a worker${other}, and can be handed in ${until}`;
     }
     case "submitted":

@@ -139,6 +139,18 @@ export function hadTurn({ failedBy, answers }: Job): readonly string[] {
   return [...failedBy, ...answers.map(({ worker }) => worker)];
 }
 
+/** The worker that may claim the job once more, though it gets no offer: it may only have restarted. */
+export function mayRetake({
+  failedBy,
+  lastError,
+}: Pick<Job, "lastError"> & { readonly failedBy: readonly string[] }): string | undefined {
+  const last = failedBy.at(-1);
+  const isFirstTime = last !== undefined && failedBy.indexOf(last) === failedBy.length - 1;
+  return isFirstTime && lastError === silenceOf(last) ? last : undefined;
+}
+
+const silenceOf = (worker: string | null) => `${worker} was silent for ${leaseMs / 1000} s`;
+
 /** The event that is due by now, if any. */
 export function overdue(job: Job, { nowMs, chainNow }: Moment): Event | null {
   if (isFinal(job)) return null;
@@ -188,7 +200,7 @@ function changesBy(job: Job, event: Event, moment: Moment): Partial<Job> {
       return {
         failedBy: failed,
         failures,
-        lastError: `${job.worker} was silent for ${leaseMs / 1000} s`,
+        lastError: silenceOf(job.worker),
       };
     case "released":
       // New keys could otherwise take it and give it back for ever.

@@ -2,7 +2,7 @@
 import type { Rows } from "../../framework/tables.ts";
 import { isProven, type Worker } from "../workers/schema.ts";
 import { type Books, catchUp, happen, momentOf } from "./books.ts";
-import { hadTurn } from "./lifecycle.ts";
+import { hadTurn, mayRetake } from "./lifecycle.ts";
 import { type Worker as Host, type Options, type Plan, type Job as Planned, plan } from "./plan.ts";
 import { planSoon } from "./planning.ts";
 import type { Job } from "./schema.ts";
@@ -90,7 +90,7 @@ const dueIn = (place: string): number => Number(place.split("/")[1]);
 
 /** The plan for all waiting jobs, as things are now. */
 export function planned(c: PlanTables & { readonly now: number }, options: Options): Plan {
-  const waiting = plannable(c, ({ passedBy }) => passedBy);
+  const waiting = plannable(c, ({ passedBy, failedBy }) => [...passedBy, ...failedBy]);
   if (waiting.length === 0) return { assignments: [], waiting: [], front: 1 };
   const { first = [], last = [] } = Object.groupBy(hostsFor(c, waiting), ({ passedMs }) =>
     passedMs !== null && c.now < passedMs + passedOverMs ? "last" : "first",
@@ -241,7 +241,7 @@ function asPlanned(job: Job, avoid: readonly string[]): Planned | null {
     startByMs,
     // Prices are in the chain's own coin.
     reward: job.token === null ? Number(job.reward) : 0,
-    avoid: [...hadTurn(job), ...avoid],
+    avoid: [...hadTurn(job).filter((worker) => worker !== mayRetake(job)), ...avoid],
   };
 }
 

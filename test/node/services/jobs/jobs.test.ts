@@ -142,7 +142,6 @@ test("a worker that vanishes loses the job to another, and its old fence counts 
   expect(get(`/api/v1/jobs/${id}`)).toMatchObject({ status: "open", attempt: 1, worker: null });
   const late = say(ann, `POST /api/v1/jobs/${id}/complete`, { fence, ...done });
   expect(late).toMatchObject({ status: 409, body: { code: "fence.old" } });
-  expect(say(ann, `POST /api/v1/jobs/${id}/claim`).body).toMatchObject({ code: "job.unfit" });
   expect(scoreOf(market, annsAddress)).toBe(475);
 
   market.register(bob);
@@ -157,6 +156,23 @@ test("a worker that vanishes loses the job to another, and its old fence counts 
     lastError: expect.stringContaining("silent"),
   });
   expect(get(`/api/v1/workers/${annsAddress}/jobs`)).toMatchObject([{ id }]);
+});
+
+test("a worker that restarts may claim its job once more, and gets no offer of it", async () => {
+  const market = createMarket();
+  market.register(ann);
+  const id = market.create();
+  const fence = claim(market, ann, id);
+  await market.cluster.advance(30_000);
+  market.register(ann);
+  await market.cluster.advance(1_000);
+  expect(market.get(`/api/v1/jobs/${id}`)).toMatchObject({ status: "open" });
+  expect(market.get("/api/v1/jobs/available", { worker: annsAddress })).toMatchObject([{ id }]);
+  expect(claim(market, ann, id)).toBeGreaterThan(fence);
+  await market.cluster.advance(30_000);
+  market.register(ann);
+  const third = market.say(ann, `POST /api/v1/jobs/${id}/claim`);
+  expect(third.body).toMatchObject({ code: "job.unfit" });
 });
 
 test("nobody is blamed for the time in which no leader could hear it", async () => {

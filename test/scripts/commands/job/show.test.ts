@@ -66,6 +66,9 @@ test("an open job says which workers it no longer waits for", async () => {
   const open = { ...shown, status: "open", failedBy: ["0xa"] };
   const text = textOf(await look(marketWith(open, null, own), { id: "c1" }));
   expect(text).toContain("open: it waits for a worker other than 0xa, and can be handed in until");
+  const silent = { ...open, lastError: "0xa was silent for 30 s" };
+  const again = textOf(await look(marketWith(silent, null, own), { id: "c1" }));
+  expect(again).toContain("open: it waits for a worker, and can");
 });
 
 test("what is missing of the reward is said to be the fee", async () => {
