@@ -187,7 +187,7 @@ function blockOf(block: string, index: number): string {
 }
 
 /**
- * Reads an environment file. `export` and blanks around a name or value are dropped; quotes stay part of a value.
+ * Reads an environment file. `export`, blanks around a name or value, and quotes that protect nothing are dropped.
  *
  * @returns its text, each variable as `NAME=value`; null if there is no such file
  * @throws as `readText`, also for a line that is no variable, no comment and not empty
@@ -199,7 +199,11 @@ export function readEnvironmentText(file: string): string | null {
     if (/^\s*(#|$)/.test(line)) return line;
     const [, name, value = ""] = /^\s*(?:export\s+)?(\w+)\s*=(.*)$/s.exec(line) ?? [];
     if (name === undefined) throw new TextError(`${file}: line ${index + 1}: expected NAME=value`);
-    return `${name}=${value.trim()}`;
+    // Some hosts' programs take it for a comment, and others for a part of the value.
+    if (/^\s*[^\s'"].*\s#/.test(value)) {
+      throw new TextError(`${file}: line ${index + 1}: expected a comment on a line of its own`);
+    }
+    return `${name}=${value.trim().replace(/^(['"])([^\s'"#\\]*)\1$/, "$2")}`;
   });
   return lines.join("\n");
 }

@@ -97,6 +97,8 @@ test.each([
 test("an environment file is brought into the form that hosts read, or refused by line", () => {
   const saved = utf16("A=1\r\n# B=2\r\n\r\nexport C=x=y\r\n D = ü \r\n");
   expect(readEnvironmentText(fileWith(saved))).toBe("A=1\n# B=2\n\nC=x=y\nD=ü\n");
+  expect(readEnvironmentText(fileWith(`A="1"\nB=''\nC='a #b'`))).toBe("A=1\nB=\nC='a #b'");
+  expect(() => readEnvironmentText(fileWith("A=1 # one"))).toThrow("line 1: expected a comment on");
   const file = fileWith("A=1\nB: 2\n");
   expect(() => readEnvironmentText(file)).toThrow(`${file}: line 2: expected NAME=value`);
 });

@@ -80,7 +80,15 @@ export async function readSaved(file: string): Promise<readonly Saved[]> {
   if (last?.keys !== lines.length) {
     throw new UsageError(`${file} is not whole: expected its last line to count its keys`);
   }
+  const damaged = lines.findIndex(({ key, value }) => !isBase64(key) || !isBase64(value));
+  if (damaged >= 0) {
+    throw new UsageError(`${file}: entry ${damaged + 1}: expected a key and a value in base64`);
+  }
   return lines as readonly Saved[];
+}
+
+function isBase64(text: unknown): boolean {
+  return typeof text === "string" && !/[^A-Za-z0-9+/=]/.test(text);
 }
 
 function lineOf(text: string, number: number): object {
