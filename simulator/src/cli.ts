@@ -71,6 +71,23 @@ type Options = {
 
 /** `sun_path` of Linux holds 108 bytes and a final zero. */
 const socketPathBytesMax = 107;
+const notes = `
+Each instance has dstack.sock and, for older clients, tappd.sock; a TCP port serves both. Programs
+find it by DSTACK_SIMULATOR_ENDPOINT. All instances share the app's key.
+
+Once all listen, one line of JSON has "event":"ready" and the identity of --print-identity. Hex has
+no 0x, except kmsRoot: the account that a contract must accept. That follows from the seed alone, so
+deploy the contract first and pass it as --app-id, which changes derived keys and instance ids.
+deviceId is the SHA-256 of the PPID in the device's certificate.
+
+One PCCS serves all simulators of a seed: --instances 0 --pccs-port 8081. It answers pckcrl and
+rootcacrl (valid from 2020 to 2049, as certificates are), and qe/identity and tcb (valid for thirty
+days; fmspc=00DE57AC0000 only). With --fault-control, callers on this machine can POST a JSON array
+of its faults to /faults, and GET them. Faults of quotes last as long as the process.
+
+The log has refused requests at info, answered ones at debug, and never keys.
+Exit codes: 1 if a socket is in use, 2 for a wrong option.
+`;
 const logLevels = ["trace", "debug", "info", "warn", "error", "fatal", "silent"];
 
 /**
@@ -121,7 +138,7 @@ function defineCommand(): Command {
   const command = new Command("simulator")
     .description("A dstack guest agent for machines without TDX. It proves nothing to anyone.")
     .helpOption("-h, --help", "show this help")
-    .addHelpText("after", `\n${faultHelp()}`)
+    .addHelpText("after", `${notes}\n${faultHelp()}`)
     .allowExcessArguments(false)
     .exitOverride();
   const groups = [

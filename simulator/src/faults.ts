@@ -1,6 +1,11 @@
 /**
  * Faults to switch on, in order to test that a verifier notices them. A quote fault holds for the
  * whole process; a collateral fault can come and go while the PCCS serves.
+ *
+ * `@phala/dcap-qvl` notices `debug`, `foreign-root`, `bad-signature`, `tcb-revoked` and expired documents. It notices
+ * `pck-revoked` only with the platform authority's list, but its `getCollateral` always asks for the processors' list.
+ * Its caller has to compare the report data, replay the log with its digests, and look at the status and at the dates
+ * of revocation lists. A quote over unwanted data needs no fault: the agent signs whatever it is given.
  */
 
 const quoteFaults = {
