@@ -15,7 +15,7 @@ export const gasOf = {
   receiptVerifier: 1_400_000n,
   jobBook: 2_500_000n,
   token: 2_500_000n,
-  governance: 11_000_000n,
+  governance: 9_000_000n,
   transferOwnership: 60_000n,
 } as const;
 
