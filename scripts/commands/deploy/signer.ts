@@ -29,8 +29,6 @@ export type SignerOptions = {
 
 export type Chain = {
   readonly rpc: Endpoint;
-  /** Not used. */
-  readonly rpcUrl?: string;
   /** The most that is bid, in wei per gas. */
   readonly priceMax: bigint;
 };

@@ -4,7 +4,7 @@ import { reasonOf } from "../../lib/failure.ts";
 import { isRunning } from "../../lib/identity.ts";
 import { recordOfRunning } from "../../testbed/cluster/control/client.ts";
 import type { Layout } from "../../testbed/cluster/layout.ts";
-import { nodeUrl, rpcUrlOf } from "../../testbed/cluster/node.ts";
+import { nodeName, nodeUrl, rpcUrlOf } from "../../testbed/cluster/node.ts";
 import type { ClusterRecord } from "../../testbed/cluster/record.ts";
 import { openContract } from "../verify/contract.ts";
 import { type Diagnosis, ill, orIll, well } from "./diagnosis.ts";
@@ -29,7 +29,7 @@ export async function lookAtLocal(
       ? [ill("contract", "it is not deployed yet", "look again once the cluster has started")]
       : orIll(lookAtContract(rpc, contract), "contract", `see ${layout.log("chain")}`),
     ...nodes.map(({ number }) => {
-      const node = { name: `node${number}`, member: { endpoint: nodeUrl(record, number) } };
+      const node = { name: nodeName(number), member: { endpoint: nodeUrl(record, number) } };
       return lookAtClients(node, timeoutMs, `see ${layout.log(node.name)}`);
     }),
     dockerSocket === undefined ? [] : lookAtEngine(dockerSocket),
@@ -42,10 +42,16 @@ async function lookAtContract(rpc: Endpoint, contract: string): Promise<readonly
   return [well("contract", `${contract} lists ${members.length} members`)];
 }
 
-function lookAtProcesses({ processes }: ClusterRecord, { dataDir }: Layout): Diagnosis {
-  const ended = processes.filter((each) => !isRunning(each)).map(({ name }) => name);
+/** The record forgets a process that has ended, so the names follow from what a cluster needs. */
+export function lookAtProcesses(
+  { nodes, processes }: Pick<ClusterRecord, "nodes" | "processes">,
+  { dataDir }: Pick<Layout, "dataDir">,
+): Diagnosis {
+  const running = processes.filter(isRunning).map(({ name }) => name);
+  const needed = ["chain", "simulator", ...nodes.map(({ number }) => nodeName(number))];
+  const ended = needed.filter((name) => !running.includes(name));
   if (ended.length === 0)
-    return well("local cluster", `${processes.length} processes run on ${dataDir}`);
+    return well("local cluster", `${running.length} processes run on ${dataDir}`);
   return ill("local cluster", `ended: ${ended.join(", ")}`, healing);
 }
 
