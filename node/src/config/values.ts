@@ -82,7 +82,15 @@ export function readOrigin(value: string): string | undefined {
   return registrable.test(origin) && origin.length <= registrableBytesMax ? origin : undefined;
 }
 
-export function readHttpOrigin(value: string): string | undefined {
+/** An origin that may have a user and a password. */
+export function readOriginWithLogin(value: string): string | undefined {
+  const parsed = URL.parse(value);
+  if (parsed === null || readUrl(parsed.origin) === undefined) return undefined;
+  if (parsed.pathname + parsed.search + parsed.hash !== "/") return undefined;
+  return parsed.href.replace(/\/[?#]*$/, "");
+}
+
+function readHttpOrigin(value: string): string | undefined {
   const parsed = URL.parse(value);
   if (parsed === null || parsed.href !== `${parsed.origin}/`) return undefined;
   return readUrl(parsed.origin);

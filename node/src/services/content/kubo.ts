@@ -5,6 +5,7 @@
  *
  * @see https://docs.ipfs.tech/reference/kubo/rpc/
  */
+import { unescape as percentDecoded } from "node:querystring";
 import { reasonOf } from "../../errors.ts";
 import { chunkSize, cid as cidSchema, maxChildrenPerNode } from "./cid.ts";
 import type { Files } from "./files.ts";
@@ -23,10 +24,13 @@ const asCids = {
   "max-file-links": String(maxChildrenPerNode),
 };
 
-/** @param url the http origin of its API */
+/** @param url the http origin of its API, with user and password if it has `API.Authorizations` */
 export function filesAt(url: string): Files {
+  const { origin, username, password } = new URL(url);
+  const login = Buffer.from(percentDecoded(`${username}:${password}`)).toString("base64");
+  const headers = username + password === "" ? {} : { authorization: `Basic ${login}` };
   const ask = (command: string, query: Readonly<Record<string, string>>, body?: FormData) =>
-    askKubo(`${url}/api/v0/${command}?${new URLSearchParams(query)}`, body);
+    askKubo(`${origin}/api/v0/${command}?${new URLSearchParams(query)}`, headers, body);
   const has = async (cid: string) =>
     (await ask("pin/ls", { arg: cidSchema.parse(cid), type: "recursive" })).isDone;
   return {
@@ -56,9 +60,13 @@ export function filesAt(url: string): Files {
 type Answer = { readonly isDone: boolean; readonly bytes: Uint8Array };
 
 /** @throws Error if no Kubo node answers */
-async function askKubo(url: string, body: FormData | null = null): Promise<Answer> {
+async function askKubo(
+  url: string,
+  headers: Readonly<Record<string, string>>,
+  body: FormData | null = null,
+): Promise<Answer> {
   // A redirect would lead to a server that nobody configured.
-  const options = { method: "POST", body, redirect: "error" } as const;
+  const options = { method: "POST", headers, body, redirect: "error" } as const;
   const signal = AbortSignal.timeout(answerMsMax);
   const response = await fetch(url, { ...options, signal }).catch((error: Error) => {
     throw away(reasonOf(error.cause ?? error), error);

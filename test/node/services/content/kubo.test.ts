@@ -51,6 +51,18 @@ test("a file is not kept where the Kubo node makes another one of it", async () 
   );
 });
 
+test("a Kubo node that wants a login gets the one in its URL", async () => {
+  const server = createServer(({ headers }, response) =>
+    response.writeHead(headers.authorization === `Basic ${btoa("ann:p@ss")}` ? 200 : 403).end(),
+  );
+  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
+  const { port } = server.address() as AddressInfo;
+  const cid = await cidOf(Buffer.from("one"));
+  expect(await filesAt(`http://ann:p%40ss@127.0.0.1:${port}`).has(cid)).toBe(true);
+  await expect(filesAt(`http://127.0.0.1:${port}`).has(cid)).rejects.toThrow("it answers 403");
+  server.close();
+});
+
 test("what hands out more than it was asked for has no file", async () => {
   const server = createServer((_, response) => response.end(Buffer.alloc(partBytes + 1)));
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
