@@ -58,7 +58,8 @@ function signInDialog() {
   return dialog;
 }
 
-const noUsers = "Permissions are off: nobody has to sign in, and whoever gets here may do all.";
+const noUsers =
+  "Permissions are off: nobody has to sign in, and anyone who gets here may do everything.";
 
 async function authenticate(name, password) {
   try {

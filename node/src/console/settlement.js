@@ -20,7 +20,7 @@ export function settlement() {
       Job: ({ id }) => ({ text: id, href: `#jobs/${id}` }),
       Outcome: outcomeOf,
       Reward: ({ reward, token }) => amount(reward, token),
-      Proof: { of: ({ id }) => `Download proof of ${id}`, act: download },
+      Proof: { cellOf: ({ id }) => `Download proof of ${id}`, act: download },
     },
     keyOf: ({ id }) => id,
   });

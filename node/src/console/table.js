@@ -3,7 +3,7 @@ import { h, keepList, setAttribute, setText } from "./dom.js";
 
 /**
  * @param columns by name, what stands there of an item: a text, or `{ text, href, tone, share }`, where `share` is of a
- * hundred. The first one names the row. `{ of, act }` makes a button of it, which calls `act` with the item; `{ links }`
+ * hundred. The first one names the row. `{ cellOf, act }` makes a button, which calls `act` with the item; `{ links }`
  * gives any number of `{ text, href }`.
  */
 export function liveTable({ title, columns, keyOf }) {
@@ -40,7 +40,7 @@ export function liveTable({ title, columns, keyOf }) {
 }
 
 function cell(name, column, isFirst) {
-  const { of, act } = typeof column === "function" ? { of: column } : column;
+  const { cellOf, act } = typeof column === "function" ? { cellOf: column } : column;
   let shownRow = null;
   const content =
     act === undefined
@@ -53,7 +53,7 @@ function cell(name, column, isFirst) {
     element,
     update(item) {
       shownRow = item;
-      const shown = of(item);
+      const shown = cellOf(item);
       const { text, href, tone, share } = typeof shown === "string" ? { text: shown } : shown;
       setText(content, text);
       // A card says only what there is.

@@ -43,7 +43,7 @@ export function appOf(deployment: Deployment, contract: Address, more: readonly 
   return { ...deployment, contract, composeHashes: union(deployment.composeHashes, more) };
 }
 
-/** What the KMS reads about the app, as a text to compare; null: the contract does not exist at that block. */
+/** The app's settings that the KMS reads, as a text to compare; null if the contract does not exist at that block. */
 export async function kmsViewOf(rpc: Endpoint, app: App, at: BlockTag): Promise<string | null> {
   const { kms, contract, devices } = app;
   const questions = { ...app, devices: devices === "any" ? [] : devices };

@@ -112,7 +112,9 @@ export function waitingProblems(
 ): readonly string[] {
   return grantsOf(deployment, membership, spare)
     .grants.filter(({ from }) => from === "member")
-    .map(({ name, id }) => `${name} gets token ${id} once the leader has removed who has it`);
+    .map(
+      ({ name, id }) => `${name} gets token ${id} once the leader has removed its present member`,
+    );
 }
 
 /** @returns how many unused tokens to look for, and their holder */

@@ -1,4 +1,4 @@
-/** Defines and checks the options of `deployment`, and those of `deploy IMAGE`. */
+/** Defines and checks the options of `deployment`, and those of `run IMAGE`. */
 import type { Command } from "commander";
 import { address, dataDirOption, httpUrl, tokenOption } from "../../lib/arguments.ts";
 import { newCommand } from "../../lib/command.ts";
@@ -35,9 +35,9 @@ export function command(): Command {
 }
 
 const notes = `
-\`deploy IMAGE\` has one run. It goes on until it is removed, whichever members fail.
+\`run IMAGE\` starts a deployment. It runs until it is removed, whichever members fail.
 
-With permissions on, --token says who asks, as \`login\` prints it. Members that speak TLS are reached by \`connect\`.
+With permissions on, pass the --token that \`login\` prints. Members that speak TLS are reached by \`connect\`.
 `;
 
 const usage = {
@@ -59,18 +59,23 @@ const usage = {
 function commandFor(decide: (task: Task) => void): Command {
   const deployment = withCluster(newCommand(usage));
   const named = (verb: string, about: string) =>
-    deployment.command(verb).description(about).argument("<name>", "of a deployment");
+    deployment.command(verb).description(about).argument("<name>", "the deployment's name");
   deployment
     .command("list")
-    .description("what is to run, and how much of it is healthy")
+    .description("list deployments and their health")
     .action(() => decide({ kind: "list" }));
   const look = (kind: "show" | "events", about: string) =>
     named(kind, about).action((name: string) => decide({ kind, name }));
-  look("show", "its replicas, where they run, and how they are");
-  look("events", "what happened to it");
+  look("show", "show the replicas, where they run, and their state");
+  look("events", "show a deployment's history");
   named("logs", "what its replicas printed last")
-    .option("--tail <lines>", "of each", (text) => wholeNumber(text, 1, 10_000), 100)
-    .option("--replica <id>", "of that one alone")
+    .option(
+      "--tail <lines>",
+      "how many lines of each replica",
+      (text) => wholeNumber(text, 1, 10_000),
+      100,
+    )
+    .option("--replica <id>", "only this replica")
     .action((name: string, given: { tail: number; replica?: string }) =>
       decide({ kind: "logs", name, ...given }),
     );
@@ -83,25 +88,29 @@ function commandFor(decide: (task: Task) => void): Command {
     );
   awaited("rollback", "go back to the last version before this one that was healthy");
   awaited("remove", "end it, and leave nothing behind");
-  withTimeout(named("scale", "have more of it, or fewer"))
+  withTimeout(named("scale", "change the number of replicas"))
     .argument("<replicas>", "how many", (text) => wholeNumber(text, 0, 100))
     .action((name: string, replicas: number, { timeout }: { timeout: number }) =>
       decide({ kind: "scale", name, replicas, timeout }),
     );
   withSpec(deployment.command("plan"))
-    .description("what `deploy` with the same options would start and stop")
+    .description("what `run` with the same options would start and stop")
     .action((image: string | undefined, given: Given) =>
       decide({ kind: "plan", given, ...(image !== undefined && { image }) }),
     );
-  withStandards(named("evidence", "hold what its members run against what is wanted")).action(
+  withStandards(named("evidence", "compare what the members run with the specification")).action(
     (name: string, given: GivenStandards) =>
       decide({ kind: "evidence", name, standards: standardsOf(given) }),
   );
   deployment
     .command("book")
     .description("have a contract's owner say what runs, such as a DAO's timelock or a multisig")
-    .option("--owner <address>", "who alone says it (default: the cluster's owner)", address)
-    .option("--key <file>", "the private key of who pays, made if there is none", "creator.key")
+    .option(
+      "--owner <address>",
+      "the only account that may deploy (default: the cluster's owner)",
+      address,
+    )
+    .option("--key <file>", "the payer's private key; created if there is none", "creator.key")
     .action((given: { owner?: string; key: string }) => decide({ kind: "book", ...given }));
   return deployment;
 }
@@ -118,21 +127,21 @@ export function parseImageOptions(args: readonly string[]): DeployImageOptions {
   };
 }
 
-/** `deploy IMAGE` */
+/** `run IMAGE` */
 export function imageCommand(): Command {
   const deploy = newCommand({
-    name: "deploy",
+    name: "run",
     description:
-      "Has a container run on the members of a cluster, and waits until it is healthy. What has that name already is " +
-      "changed, one replica after the other, and keeps what is not said anew.",
+      "Runs a container on the members of a cluster, and waits until it is healthy. An existing deployment of that name is " +
+      "changed, one replica after the other, and keeps the settings that you leave out.",
     notes:
-      "With permissions on, --token says who asks. Whatever has no option here, --file can say.",
+      "With permissions on, pass a login token in --token. Use --file for settings without an option.",
     examples: [
-      ["deploy nginx@sha256:… --replicas 3", "one on each of three members"],
-      ["deploy web:1 --port 8080:8000 --health http:8000/", "at port 8080 of its members"],
-      ["deploy web:1 --secret API_KEY", "with this shell's API_KEY, for it alone"],
-      ["deploy migrate:1 --restart never", "a task that runs once, to its end"],
-      ["deploy --file web.json", "the whole of it"],
+      ["run nginx@sha256:… --replicas 3", "one on each of three members"],
+      ["run web:1 --port 8080:8000 --health http:8000/", "at port 8080 of its members"],
+      ["run web:1 --secret API_KEY", "with this shell's API_KEY, for it alone"],
+      ["run migrate:1 --restart never", "a task that runs once, to its end"],
+      ["run --file web.json", "with a whole specification"],
     ],
     ends: [
       "all replicas are healthy, or have done what they run once for",
@@ -144,17 +153,17 @@ export function imageCommand(): Command {
 
 function withCluster(command: Command): Command {
   return command
-    .option("--url <url>", "of a member (default: the local cluster's)", httpUrl)
+    .option("--url <url>", "a member's URL (default: the local cluster's)", httpUrl)
     .addOption(tokenOption("for a cluster with permissions on"))
     .option("--rpc <url>", "the chain (default: the local cluster's)", httpUrl)
-    .option("--contract <address>", "of the cluster that is meant", address)
+    .option("--contract <address>", "the cluster's membership contract", address)
     .addOption(dataDirOption("the local cluster's data directory"));
 }
 
 function withTimeout(command: Command): Command {
   return command.option(
     "--timeout <seconds>",
-    "until all of it is done",
+    "how long to wait",
     (text) => wholeNumber(text, 1, 86_400),
     300,
   );

@@ -1,4 +1,4 @@
-/** `deployment`: shows and changes what runs on a cluster's members. `deploy IMAGE` starts it. */
+/** `deployment`: shows and changes what runs on a cluster's members. `run IMAGE` starts it. */
 import { RefusedError } from "../../../node/client/index.ts";
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
 import { complain } from "../../lib/terminal.ts";
@@ -23,7 +23,7 @@ export async function main(args: readonly string[]): Promise<Result> {
   return { exitCode: exitCodes.done, ...(await plainly(carryOut(where, task))) };
 }
 
-/** `deploy IMAGE` */
+/** `run IMAGE` */
 export async function deployImage(args: readonly string[]): Promise<Result> {
   const { image, timeout, url, token, rpc, contract, dataDir, ...given } = parseImageOptions(args);
   const wanted = await wantedOf(image, given);

@@ -13,7 +13,7 @@ import {
 import { UsageError } from "../../lib/command.ts";
 import type { Cluster } from "./open.ts";
 import { deploymentOf } from "./wait.ts";
-import type { Said, Wanted } from "./wanted.ts";
+import type { SpecInput, Wanted } from "./wanted.ts";
 
 /**
  * Returns the request with its secrets sealed.
@@ -24,22 +24,22 @@ import type { Said, Wanted } from "./wanted.ts";
  */
 export async function requestFor(
   cluster: Pick<Cluster, "call" | "seal">,
-  { name, said, secrets, login }: Wanted,
+  { name, settings, secrets, login }: Wanted,
 ) {
   const before = await specOf(cluster, name);
-  const whole = before === null ? said : { ...over(before, said), image: said.image };
+  const whole = before === null ? settings : { ...over(before, settings), image: settings.image };
   const read = readAs(namedSpec, "deployment", { ...whole, name });
   if ("problems" in read) throw new UsageError(read.problems.join("; "));
   const hasSecrets = Object.keys(secrets).length > 0;
-  const owner = loginOwner(name, said.image);
+  const owner = loginOwner(name, settings.image);
   const sealed = {
     ...(hasSecrets && { sealedEnv: await cluster.seal(secrets, name) }),
     ...(login && { registryAuth: await cluster.seal(login, owner) }),
   };
   return {
-    body: { ...said, ...sealed },
+    body: { ...settings, ...sealed },
     whole: { ...whole, ...sealed },
-    kept: before === null ? [] : keptOf(before, { ...said, ...sealed }),
+    kept: before === null ? [] : keptOf(before, { ...settings, ...sealed }),
   };
 }
 
@@ -52,7 +52,7 @@ async function specOf(cluster: Pick<Cluster, "call">, name: string) {
   }
 }
 
-function keptOf(before: DeploymentSpec, given: Said): readonly string[] {
+function keptOf(before: DeploymentSpec, given: SpecInput): readonly string[] {
   const usual = fieldsOf(deploymentSpec.parse({ image: before.image }));
   const anew = fieldsOf(given);
   return [...fieldsOf(before)].flatMap(([field, value]) =>
@@ -61,7 +61,7 @@ function keptOf(before: DeploymentSpec, given: Said): readonly string[] {
 }
 
 /** Fields by names such as `resources.cpu`. */
-function fieldsOf(given: Said): ReadonlyMap<string, unknown> {
+function fieldsOf(given: SpecInput): ReadonlyMap<string, unknown> {
   const isGroup = (field: string) => groups.some((group) => group === field);
   return new Map(
     Object.entries(given).flatMap(([field, value]): [string, unknown][] =>

@@ -46,7 +46,7 @@ export function textOf(shown: Shown): string {
   ].join("\n");
 }
 
-/** What runs, unless the image alone decides that. */
+/** The command line, unless the image alone decides that. */
 function programOf({ entrypoint = [], command }: Shown["spec"]): readonly string[] {
   const words = [...entrypoint, ...command].map(shellWord).join(" ");
   if (entrypoint.length > 0) return [`runs: ${words}`];

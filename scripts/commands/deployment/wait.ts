@@ -139,7 +139,7 @@ export function adviceFor({ name, spec, replicas, formerImage }: Shown): string 
       ? `${goesOn} A task that runs once takes \`--restart never\`.`
       : goesOn,
     `${way("logs")} has what it printed.`,
-    "`deploy` it again to correct it,",
+    "`run` it again to correct it,",
     ...(formerImage === null ? [] : [`go back to what ran before by ${way("rollback")},`]),
     `or end it by ${way("remove")}.`,
   ].join(" ");

@@ -13,10 +13,10 @@ import { shellWords } from "../../lib/shellWord.ts";
 import { wholeNumber } from "../../lib/wholeNumber.ts";
 
 /** The body of `POST /deploy`. The service knows the defaults. */
-export type Said = z.input<typeof deploymentSpec>;
+export type SpecInput = z.input<typeof deploymentSpec>;
 export type Wanted = {
   readonly name: string;
-  readonly said: Said;
+  readonly settings: SpecInput;
   /** Still to be sealed, like the next field. */
   readonly secrets: Env;
   /** The login for the image's registry. */
@@ -102,7 +102,7 @@ export async function wantedOf(image: string | undefined, given: Given): Promise
   const chosen = image ?? before.image;
   if (chosen === undefined) throw new UsageError("expected an image, or --file with one");
   const { name: called = nameFor(chosen), ...fields } = { ...flags, image: chosen };
-  return { name: called, said: fields as Said, secrets: secret, login: registryAuth };
+  return { name: called, settings: fields as SpecInput, secrets: secret, login: registryAuth };
 }
 
 const withoutUndefined = (fields: object): object =>

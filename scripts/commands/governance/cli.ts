@@ -148,7 +148,7 @@ function addStakes(acting: Acting, decide: (task: Task) => void): void {
     decide({ kind: "act", act: { kind: "withdraw" }, signing }),
   );
   acting("claim", "have a stake's reward paid out")
-    .argument("[address]", "whose (default: of who signs)", address)
+    .argument("[address]", "the account (default: the signer's)", address)
     .action((account: Address | undefined, signing: Signing) =>
       decide({ kind: "act", act: { kind: "claim", ...(account && { account }) }, signing }),
     );

@@ -74,7 +74,11 @@ function commandFor(decide: (task: Task) => void): Command {
   job
     .command("reputation")
     .description("create, on any chain, the contract that the cluster tells how workers did")
-    .option("--owner <address>", "who may name another writer (default: who pays)", address)
+    .option(
+      "--owner <address>",
+      "the account that may name another writer (default: the payer)",
+      address,
+    )
     .action((given: { owner?: string }) => decide({ kind: "reputation", ...given }));
   return job;
 }
@@ -83,7 +87,7 @@ function commandFor(decide: (task: Task) => void): Command {
 export function withMarket(command: Command): Command {
   return withCluster(command).option(
     "--key <file>",
-    "the private key of who pays, made if there is none",
+    "the payer's private key; created if there is none",
     "creator.key",
   );
 }
@@ -103,7 +107,7 @@ function addVerdicts(job: Command, decide: (task: Task) => void): void {
   const about = "as `post` told it";
   job
     .command("show")
-    .description("say how it is, who has it, what it printed, and until when to look at its result")
+    .description("show a job's state, worker and output, and the deadline for checking its result")
     .argument("<id>", about, jobId)
     .option("--dir <folder>", "where to write the files of its result, by their CIDs", folder)
     .action((id: string, given: { dir?: string }) => decide({ kind: "show", id, ...given }));

@@ -70,7 +70,7 @@ function headOf({ verdict, place, trust, isVerbose }: Report): readonly string[]
 
 function rootText({ root, rootIsIntels }: Trust): string {
   const { fingerprint256 } = root.x509;
-  const whose = rootIsIntels ? "" : ": not Intel's, as good as the word of who gave it";
+  const whose = rootIsIntels ? "" : ": not Intel's, only as trustworthy as its source";
   return `${nameOf(root)}${whose} (SHA-256 ${fingerprint256.replaceAll(":", "").toLowerCase()})`;
 }
 

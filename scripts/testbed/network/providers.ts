@@ -1,4 +1,4 @@
-/** What real RPC endpoints do at times, for a proxy before a development chain. */
+/** The occasional faults of real RPC endpoints, for a proxy before a development chain. */
 import type { RpcCall, Tamper } from "./rpcProxy.ts";
 
 /** As Infura, when the calls of the day are used up. */

@@ -235,10 +235,10 @@ const ofQueries = [
 ] as const;
 
 function permissionOf({ definition, call }: NonNullable<Described["declared"]>): string {
-  if (call.options.open === true) return "For whoever asks, also with permissions on.";
+  if (call.options.open === true) return "Open to anyone, even with permissions on.";
   const right = changes(call) ? "write" : "read";
   const key = keyOf(definition.name);
-  return `With permissions on, for who may ${right} \`${key}\` or \`${key}/${call.route}\`.`;
+  return `With permissions on, for users who may ${right} \`${key}\` or \`${key}/${call.route}\`.`;
 }
 
 /** @param place where the schema goes in the document, because its own references are relative to that */

@@ -238,7 +238,7 @@ test("no vote is asked for a token while a member that has one is being removed"
   ];
   const waits = {
     later: [expect.stringMatching(`^Once the leader has removed ${old}, run this again`)],
-    problems: ["node2 gets token 2 once the leader has removed who has it"],
+    problems: ["node2 gets token 2 once the leader has removed its present member"],
   };
   expect(planWhile("active", [other, old])).toMatchObject({ ...waits, steps: [removal] });
   expect(planWhile("active", [other])).toMatchObject({ ...waits, steps: [] });

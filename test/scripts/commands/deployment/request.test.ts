@@ -22,7 +22,7 @@ function clusterWith(spec: object | null) {
   return { call: call as unknown as Cluster["call"], seal: async () => "sealed" };
 }
 
-const wanted = { name: "web", said: { image: "web:2", resources: { cpu: 1 } }, secrets: {} };
+const wanted = { name: "web", settings: { image: "web:2", resources: { cpu: 1 } }, secrets: {} };
 
 test("one that exists is sent what was said alone, and keeps the rest", async () => {
   const before = deploymentSpec.parse({
@@ -33,17 +33,19 @@ test("one that exists is sent what was said alone, and keeps the rest", async ()
     resources: { cpu: 2, memoryMb: 64 },
   });
   const { body, whole, kept } = await requestFor(clusterWith(before), wanted);
-  expect(body).toEqual(wanted.said);
+  expect(body).toEqual(wanted.settings);
   expect(whole).toEqual({ ...before, image: "web:2", resources: { cpu: 1, memoryMb: 64 } });
   expect([...kept].sort()).toEqual(["env", "ports", "replicas", "resources.memoryMb"]);
 });
 
 test("a check may ask a port that is there already", async () => {
   const before = deploymentSpec.parse({ image: "web:1", ports: [{ port: 80 }] });
-  const said = { image: "web:2", health: { kind: "tcp", port: 80 } } as const;
-  const { body } = await requestFor(clusterWith(before), { ...wanted, said });
-  expect(body).toEqual(said);
-  await expect(requestFor(clusterWith(null), { ...wanted, said })).rejects.toThrow("health.port");
+  const settings = { image: "web:2", health: { kind: "tcp", port: 80 } } as const;
+  const { body } = await requestFor(clusterWith(before), { ...wanted, settings });
+  expect(body).toEqual(settings);
+  await expect(requestFor(clusterWith(null), { ...wanted, settings })).rejects.toThrow(
+    "health.port",
+  );
 });
 
 test.each([
@@ -59,5 +61,5 @@ test.each([
 
 test("a new one keeps nothing, and has its secrets sealed", async () => {
   const { whole, kept } = await requestFor(clusterWith(null), { ...wanted, secrets: { A: "1" } });
-  expect([whole, kept]).toEqual([{ ...wanted.said, sealedEnv: "sealed" }, []]);
+  expect([whole, kept]).toEqual([{ ...wanted.settings, sealedEnv: "sealed" }, []]);
 });

@@ -13,13 +13,13 @@ function wanted(...args: readonly string[]) {
 }
 
 test("what is said is sent, and nothing else", async () => {
-  const { name, said, secrets } = await wanted(
+  const { name, settings, secrets } = await wanted(
     ...["team/web-shop:1.2", "--replicas", "3", "--port", "8000", "--port", "8080:80"],
     ...["--env", "A=1", "--env", "B=2=3", "--secret", "C=4", "--health", "http:8000/well"],
     ...["--memory", "64", "--command", "serve", "--command=-v"],
   );
   expect(name).toBe("web-shop");
-  expect(said).toEqual({
+  expect(settings).toEqual({
     image: "team/web-shop:1.2",
     replicas: 3,
     ports: [
@@ -40,7 +40,7 @@ test("a file has the whole of it, and what is said beside it wins", async () => 
   const file = join(folder, "web.json");
   const resources = { cpu: 2, memoryMb: 512 };
   writeFileSync(file, JSON.stringify({ name: "web", image: "web:1", resources, replicas: 2 }));
-  const { name, said } = await wanted(
+  const { name, settings } = await wanted(
     "--file",
     file,
     "--cpu",
@@ -50,7 +50,7 @@ test("a file has the whole of it, and what is said beside it wins", async () => 
     "1",
   );
   expect(name).toBe("web");
-  expect(said).toEqual({
+  expect(settings).toEqual({
     image: "web:1",
     replicas: 1,
     resources: { cpu: 1, memoryMb: 512 },
@@ -66,8 +66,8 @@ test.each([
 });
 
 test("a task that runs once is said by one option, and another word is refused", async () => {
-  const { said } = await wanted("migrate:1", "--restart", "never");
-  expect(said).toEqual({ image: "migrate:1", policy: { restart: "never" } });
+  const { settings } = await wanted("migrate:1", "--restart", "never");
+  expect(settings).toEqual({ image: "migrate:1", policy: { restart: "never" } });
   expect(() => wanted("migrate:1", "--restart", "once")).toThrow("always, on-failure, never");
 });
 
@@ -80,8 +80,11 @@ test("`deploy --help` has each option with which an image runs", () => {
 test("a login is taken from a variable, for others can read command lines", async () => {
   vi.stubEnv("LOGIN", "ann:pass:word");
   onTestFinished(() => void vi.unstubAllEnvs());
-  const { login, said } = await wanted("web:1", "--registry-auth", "LOGIN");
-  expect([login, said]).toEqual([{ username: "ann", password: "pass:word" }, { image: "web:1" }]);
+  const { login, settings } = await wanted("web:1", "--registry-auth", "LOGIN");
+  expect([login, settings]).toEqual([
+    { username: "ann", password: "pass:word" },
+    { image: "web:1" },
+  ]);
   expect(() => wanted("web:1", "--registry-auth", "ann:secret")).toThrow("the name of a variable");
 });
 
@@ -105,7 +108,7 @@ test.each([
   ],
   ["http://shop.example:80/up", { kind: "http", host: "shop.example", port: 80, path: "/up" }],
 ])("--health %s is read as it is meant", async (text, health) => {
-  expect((await wanted("web:1", "--health", text)).said.health).toEqual(health);
+  expect((await wanted("web:1", "--health", text)).settings.health).toEqual(health);
 });
 
 test.each(["exec:sh -c 'test", "exec:curl localhost || exit 1"])(
@@ -119,6 +122,6 @@ test.each(["exec:sh -c 'test", "exec:curl localhost || exit 1"])(
 );
 
 test("an entrypoint and folders for programs are sent", async () => {
-  const { said } = await wanted("foundry:1", "--entrypoint", "anvil", "--executable", "/tmp");
-  expect(said).toEqual({ image: "foundry:1", entrypoint: ["anvil"], executable: ["/tmp"] });
+  const { settings } = await wanted("foundry:1", "--entrypoint", "anvil", "--executable", "/tmp");
+  expect(settings).toEqual({ image: "foundry:1", entrypoint: ["anvil"], executable: ["/tmp"] });
 });

@@ -232,7 +232,7 @@ test("it says what was not pinned, whose root it is not, and who is behind", () 
   expect(table).toContain("Behind the others' checkpoints: slot 5.");
   const owned = tableOf({ ...report, place, trust: { ...trust, rootIsIntels: false } });
   expect(owned).toMatch(
-    /^root +"Intel SGX Root CA": not Intel's, as good as the word of who gave it/m,
+    /^root +"Intel SGX Root CA": not Intel's, only as trustworthy as its source/m,
   );
 });
 
