@@ -1,6 +1,6 @@
 /** `sim`: explores the deterministic simulation, or replays one seed or schedule of it. */
 
-import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { type Command, InvalidArgumentError } from "commander";
 import { createExplorers } from "../../test/simulation/explorer/explorers.ts";
 import {
@@ -11,13 +11,14 @@ import {
 import { replay as replaySchedule } from "../../test/simulation/explorer/tell.ts";
 import { createAttempt } from "../../test/simulation/rules/attempts.ts";
 import { rules } from "../../test/simulation/rules/rules.ts";
-import { runsIn, tableOf, withTable } from "../../test/simulation/rules/table.ts";
+import { readRuns, writeFindings } from "../../test/simulation/rules/table.ts";
 import { drawScenario } from "../../test/simulation/scenario.ts";
 import { simulate } from "../../test/simulation/simulate.ts";
 import { reportFailure } from "../../test/simulation/telling/report.ts";
 import { processCount } from "../../test/simulation/workers/apart.ts";
 import { runSeeds } from "../../test/simulation/workers/crew.ts";
 import { describeTotals } from "../../test/simulation/workers/totals.ts";
+import { columns } from "../lib/columns.ts";
 import { exitCodes, newCommand, type Result } from "../lib/command.ts";
 import { readGivenText } from "../lib/givenFile.ts";
 import { say } from "../lib/terminal.ts";
@@ -43,7 +44,7 @@ export function command(): Command {
       ["sim --minutes 10", "new seeds on all processors, from --from on"],
       ["sim --seed 42", "replays one seed; shrinks it when it fails"],
       ["sim --seed 42 --trace", "the same, with every line of its trace"],
-      ["sim --rules", "what breaks without each rule; writes the README's table"],
+      ["sim --rules", "what breaks without each rule; writes rules/findings.tsv"],
       ["sim --exhaust", "every order of a few events, from dangerous schedules on"],
       ['sim --replay "elect B; call B1 C1"', "what a schedule of these does to each member"],
     ],
@@ -73,16 +74,14 @@ function exitCodeFor(isBroken: boolean): number {
 }
 
 async function tabulateRules(): Promise<Result> {
-  const readme = new URL("../../test/simulation/README.md", import.meta.url);
-  const runs = runsIn(readFileSync(readme, "utf8"));
+  const runs = readRuns();
   const attempt = createAttempt();
   const findings = await Promise.all(
     rules.map(({ name }) =>
       attempt({ without: name, known: runs.get(name) ?? null, isSearch: true }),
     ),
   );
-  const table = tableOf(rules, findings);
-  writeFileSync(readme, withTable(readFileSync(readme, "utf8"), table));
+  const table = columns(writeFindings(rules, findings)).join("\n");
   const document = {
     rules: rules.map(({ name, section }, at) => ({ name, section, found: findings[at] })),
   };

@@ -4,15 +4,14 @@ import { createAttempt } from "./rules/attempts.ts";
 import { type Rule, without } from "./rules/rule.ts";
 import { rules } from "./rules/rules.ts";
 import { ruleSchedules } from "./rules/schedules.ts";
-import { runsIn } from "./rules/table.ts";
+import { readRuns } from "./rules/table.ts";
 import { drawScenario } from "./scenario.ts";
 import { play } from "./schedules/schedules.ts";
 import { simulate } from "./simulate.ts";
 
-const readme = readFileSync(new URL("README.md", import.meta.url), "utf8");
-const runs = runsIn(readme);
+const runs = readRuns();
 
-describe.concurrent("without this rule an invariant breaks, as the README says", () => {
+describe.concurrent("without this rule an invariant breaks, as findings.tsv says", () => {
   const attempt = createAttempt();
   test.each(rules)("$section $name", async ({ name }) => {
     const known = runs.get(name) ?? null;
@@ -31,7 +30,7 @@ test.each(Object.entries(ruleSchedules))("with every rule: %s", (_name, schedule
   expect(play(schedule).violation).toBeNull();
 });
 
-test("the README's table names the rules, in their order", () => {
+test("findings.tsv names the rules, in their order", () => {
   expect([...runs.keys()]).toEqual(rules.map(({ name }) => name));
 });
 

@@ -5,7 +5,9 @@ import { reportFailure } from "./telling/report.ts";
 import { runSeeds } from "./workers/crew.ts";
 import { describeTotals } from "./workers/totals.ts";
 
-const seedCount = 500;
+/** `dstack-cluster sim --minutes N` is for long searches. */
+const { SIM_SEEDS = "150" } = process.env;
+const seedCount = Number(SIM_SEEDS);
 
 test(`${seedCount} seeds of faults break no invariant, and the cluster recovers`, async () => {
   const totals = await runSeeds(
