@@ -9,19 +9,16 @@ const fragmentBytesMax = 1_048_576;
 
 type Fragment = Pick<WatchResponse, "events" | "fragment">;
 
-export function fragmentsOf(events: readonly Event[]): readonly Fragment[] {
-  const parts: Event[][] = [];
-  let bytes = Number.POSITIVE_INFINITY;
-  for (const each of events) {
+export function* fragmentsOf(events: readonly Event[]): Generator<Fragment, void> {
+  let [begin, bytes] = [0, 0];
+  for (const [at, each] of events.entries()) {
     const size = sizeOf(each);
     bytes += size;
-    if (bytes <= fragmentBytesMax) parts.at(-1)?.push(each);
-    else {
-      parts.push([each]);
-      bytes = size;
-    }
+    if (bytes <= fragmentBytesMax || at === begin) continue;
+    yield { events: events.slice(begin, at), fragment: true };
+    [begin, bytes] = [at, size];
   }
-  return parts.map((part, at) => ({ events: part, fragment: at < parts.length - 1 }));
+  yield { events: events.slice(begin), fragment: false };
 }
 
 function sizeOf({ kv, prev_kv }: Event): number {

@@ -10,13 +10,18 @@ import {
   watchRequest,
 } from "../../commands/etcd/schema.ts";
 import { type Bytes, bytesOf } from "../../store/bytes.ts";
-import { type Version, visitKeys } from "../../store/keyspace.ts";
-import { type Call, headerOf, readWithRights } from "./context.ts";
+import { type Version, visitInSteps } from "../../store/keyspace.ts";
+import { sortSteps } from "../../store/steps.ts";
+import { type Call, headerOf, readInSteps } from "./context.ts";
 import { queueOf } from "./queue.ts";
 import type { Answers, Conversation } from "./streams.ts";
 import { watch } from "./watch.ts";
 
 type Request = ValueOf<typeof leaderRequest>;
+
+/** Some 0.2 ms of work. */
+const notedAtOnce = 500;
+const oldestFirst = (a: Version, b: Version): number => a.createRevision - b.createRevision;
 
 export function observe(
   call: Call,
@@ -53,18 +58,17 @@ export function observe(
 
   async function begin({ name }: Request): Promise<void> {
     const queue = queueOf(name);
-    const { versions, revision } = await readWithRights(
-      call,
-      "linearizable",
-      (rights, { data }, at) => {
-        rights.requireRead(queue);
-        const versions: Version[] = [];
-        visitKeys(data, queue, at.data, (version) => versions.push(version) > 0);
-        return { versions, revision: at.data };
-      },
-    );
-    versions.sort((a, b) => a.createRevision - b.createRevision);
-    for (const version of versions) candidates.set(version.key, keyValueOf(version));
+    const { revision } = await readInSteps(call, "linearizable", function* (rights, { data }, at) {
+      rights.requireRead(queue);
+      const versions: Version[] = [];
+      yield* visitInSteps(data, queue, at.data, (version) => versions.push(version) > 0);
+      candidates.clear();
+      for (const version of yield* sortSteps(versions, oldestFirst)) {
+        candidates.set(version.key, keyValueOf(version));
+        if (candidates.size % notedAtOnce === 0) yield;
+      }
+      return { revision: at.data };
+    });
     tellFirst(revision);
     const create_request = create(watchCreateRequest, {
       key: queue.from,

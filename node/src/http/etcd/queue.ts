@@ -2,12 +2,15 @@
  * Queues for what only one client may hold at a time. Each client has a key below the queue's name, named after its
  * lease, and the oldest key is first. etcd's own clients use the same keys, so all of them share one queue.
  */
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { EtcdError, type EtcdErrorName } from "../../commands/etcd/errors.ts";
 import { create } from "../../commands/etcd/message.ts";
 import * as schema from "../../commands/etcd/schema.ts";
+import { clientWork } from "../../runtime/lib/clientWork.ts";
 import { type Bytes, bytesOf, type Interval, startingWith } from "../../store/bytes.ts";
-import { type Keyspace, type Version, versionAt, visitKeys } from "../../store/keyspace.ts";
-import type { Moment, Store } from "../../store/store.ts";
+import { type Keyspace, type Version, versionAt, visitInSteps } from "../../store/keyspace.ts";
+import type { Steps } from "../../store/steps.ts";
+import { type Moment, type Store, whileKept } from "../../store/store.ts";
 import { nodeSignalOf } from "./callSignal.ts";
 import type { Call } from "./context.ts";
 import { grantLease, transact } from "./methods.ts";
@@ -98,19 +101,25 @@ async function untilFirst(call: Call, { queue, key, since }: Place, lost: EtcdEr
   let ahead: Version | null = null;
   const isThere = (data: Keyspace, at: Moment, version: Pick<Version, "key" | "createRevision">) =>
     versionAt(data, version.key, at.data)?.createRevision === version.createRevision;
-  await until(call, ({ data }, at) => {
+  await until(call, function* ({ data }, at) {
     // This node may not have heard of the place yet.
     if (at.data < since) return false;
     if (!isThere(data, at, { key, createRevision: since })) throw new EtcdError(lost);
-    if (ahead === null || !isThere(data, at, ahead)) ahead = lastBefore(data, queue, at, since);
+    if (ahead === null || !isThere(data, at, ahead))
+      ahead = yield* lastBefore(data, queue, at, since);
     return ahead === null;
   });
 }
 
 /** Waiting for a single predecessor means that each departure wakes few clients. */
-function lastBefore(data: Keyspace, queue: Interval, at: Moment, since: number): Version | null {
+function* lastBefore(
+  data: Keyspace,
+  queue: Interval,
+  at: Moment,
+  since: number,
+): Steps<Version | null> {
   let last: Version | null = null;
-  visitKeys(data, queue, at.data, (version) => {
+  yield* visitInSteps(data, queue, at.data, (version) => {
     const { createRevision } = version;
     if (createRevision < since && createRevision > (last?.createRevision ?? 0)) last = version;
     return true;
@@ -123,22 +132,29 @@ function lastBefore(data: Keyspace, queue: Interval, at: Moment, since: number):
  *
  * @throws EtcdError deadline if the call ends first; and what `look` throws
  */
-function until(call: Call, look: (store: Store, at: Moment) => boolean) {
+function until(call: Call, look: (store: Store, at: Moment) => Steps<boolean>) {
   const { service } = call;
   const signal = nodeSignalOf(call.signal);
   const { promise, resolve, reject } = Promise.withResolvers<void>();
-  let isDue = false;
-  const again = (): void => {
-    if (isDue) return;
-    isDue = true;
-    // Once for all changes in one turn of the event loop.
-    setImmediate(() => {
+  let [isDue, isLooking] = [false, false];
+  async function lookWhileDue(): Promise<void> {
+    while (isDue && !signal.aborted) {
+      // Once for all changes in one turn of the event loop.
+      await nextTurn();
       isDue = false;
-      service.store
-        .read("local", look)
-        .then((isFound) => (isFound ? resolve() : undefined))
-        .catch(reject);
-    });
+      const isFound = await service.store.read("local", (store, at) =>
+        clientWork.runSteps(whileKept(look(store, at), { store, at })),
+      );
+      if (isFound === true) return resolve();
+      isDue ||= isFound === null;
+    }
+    isLooking = false;
+  }
+  const again = (): void => {
+    isDue = true;
+    if (isLooking) return;
+    isLooking = true;
+    lookWhileDue().catch(reject);
   };
   const leave = (): void => reject(new EtcdError("deadline"));
   const unsubscribe = service.store.subscribe(again);

@@ -1,5 +1,5 @@
 /** A gRPC call with several messages: a watch, a lease that is kept alive, a snapshot. */
-import { decode, encodeView } from "../../commands/etcd/wire.ts";
+import { decode, encodeSteps, encodeView } from "../../commands/etcd/wire.ts";
 import { listen, pause, resume, type Stream } from "../http2/stream.ts";
 import { canceled, countCall } from "./callMetrics.ts";
 import { LazySignal } from "./callSignal.ts";
@@ -39,16 +39,22 @@ export function openStreamingCall(
     end(failureOf(error));
   }
 
+  function send(message: Uint8Array): boolean {
+    const isTaken = sendMessage(line, message);
+    // A client that does not read its answers may ask nothing more: they would pile up without end.
+    if (!isTaken) pause(stream);
+    return isTaken;
+  }
+
   function converse({ caller, token, countMessage }: Admitted): void {
     const { address } = stream.wire;
     replyHead(stream);
     const call = { service, signal, caller, token, address };
     const conversation = begin(streaming, call, {
-      send(response) {
-        const isTaken = sendMessage(line, encodeView(streaming.response, response));
-        // A client that does not read its answers may ask nothing more: they would pile up without end.
-        if (!isTaken) pause(stream);
-        return isTaken;
+      send: (response) => send(encodeView(streaming.response, response)),
+      *prepare(response) {
+        const message = yield* encodeSteps(streaming.response, response);
+        return () => send(message);
       },
       end: (error) => (error === undefined ? end(null) : fail(error)),
     });

@@ -4,6 +4,7 @@ import { snapshotRequest, snapshotResponse } from "../../commands/etcd/maintenan
 import type { Message } from "../../commands/etcd/message.ts";
 import { leaderRequest, leaderResponse } from "../../commands/etcd/queueSchema.ts";
 import * as schema from "../../commands/etcd/schema.ts";
+import type { Steps } from "../../store/steps.ts";
 import type { Call } from "./context.ts";
 import { keepAlive } from "./keepAlive.ts";
 import { observe } from "./observe.ts";
@@ -14,6 +15,8 @@ import { watch } from "./watch.ts";
 export type Answers<Response> = {
   /** @returns false once the client lags; then wait for `drained` */
   send(response: Response): boolean;
+  /** Encodes a long answer in steps. @returns a function that sends it, like `send` */
+  prepare?(response: Response): Steps<() => boolean>;
   /** Ends the call. Without an error, it succeeded. */
   end(error?: unknown): void;
 };

@@ -1,4 +1,11 @@
 import { expect, onTestFinished, test } from "vitest";
+import { create } from "../../../../node/src/commands/etcd/message.ts";
+import { watchCreateRequest } from "../../../../node/src/commands/etcd/schema.ts";
+import { eventsFor, historyOf } from "../../../../node/src/http/etcd/watch.ts";
+import { bytesOf, noBytes } from "../../../../node/src/store/bytes.ts";
+import { deleteKeys, put } from "../../../../node/src/store/keyspace.ts";
+import { finish } from "../../../../node/src/store/steps.ts";
+import { emptyStore, momentOf, tidy } from "../../../../node/src/store/store.ts";
 import { base64, client, patience } from "./client.ts";
 
 type Told = {
@@ -31,4 +38,46 @@ test("a large revision comes in fragments to who asks for them, and else in one 
   await expect.poll(() => keysOf(whole), patience).toEqual([keys]);
   await expect.poll(() => keysOf(parted), patience).toEqual(keys.map((key) => [key]));
   expect(parted.map(({ fragment = false }) => fragment)).toEqual([true, true, false]);
+});
+
+test("a watch of an empty range is refused, as in etcd", async () => {
+  const { listen } = client();
+  const watching = new AbortController();
+  onTestFinished(() => watching.abort());
+  const told: object[] = [];
+  const create_request = { key: base64("b"), range_end: base64("a") };
+  void listen(watchPath, { create_request }, watching.signal, (answer) => told.push(answer) > 0);
+  await expect
+    .poll(() => told, patience)
+    .toMatchObject([
+      { watch_id: "-1", canceled: true, cancel_reason: "mvcc: watcher range is empty" },
+    ]);
+});
+
+const watchPath = "etcdserverpb.Watch/Watch";
+
+/** Puts 2,000 keys in one machine's store, and deletes them in one revision. */
+function deletedAtOnce() {
+  const store = emptyStore();
+  const key = (at: number) => bytesOf(`k${String(at).padStart(4, "0")}`);
+  for (let at = 0; at < 2_000; at += 1) {
+    put(store.data, { key: key(at), value: noBytes, lease: noBytes, salt: noBytes }, 2);
+  }
+  deleteKeys(store.data, { from: key(0), to: null }, 3);
+  const options = create(watchCreateRequest, { key: key(0), range_end: bytesOf("\0") });
+  return { store, steps: eventsFor({ options, seen: 2 }, historyOf(store, momentOf(store))) };
+}
+
+test("the events of a large revision are collected in steps, and come together", () => {
+  const { steps } = deletedAtOnce();
+  expect(steps.next().done).toBe(false);
+  expect(finish(steps)).toMatchObject({ events: { length: 2_000 }, upTo: 3 });
+});
+
+test("a revision that is compacted between two steps is not told in part", () => {
+  const { store, steps } = deletedAtOnce();
+  steps.next();
+  store.compacted = 4;
+  tidy(store, momentOf(store));
+  expect(finish(steps)).toBeNull();
 });
