@@ -9,8 +9,12 @@ export const commandBytesMax = 1.5 * mebibyte;
  * deletes it. An entry that fits into no frame would reach no follower, and the cluster would stop.
  */
 export const entryBytesMax = 7 * mebibyte;
-/** Maximum size of the keys and values in one answer to a client. */
+/** Maximum size of the keys and values that a service's query reads, and of a page of the log. */
 export const rangeBytesMax = 20 * mebibyte;
+/** Maximum size of the answer to a range request. gRPC's clients take no message of 2 GiB or more. */
+export const answerBytesMax = 2_000 * mebibyte;
+/** The most bytes that the numbers of one key take in an answer, with their tags and lengths. */
+export const numbersBytes = 56;
 /**
  * Maximum number of keys that a transaction with writes may read, as all other writes wait meanwhile. A transaction
  * that only reads has no such limit.

@@ -43,22 +43,6 @@ test("a transaction that reads one large key over and over is refused", async ()
   expect(await ask("etcdserverpb.KV/Range", { key: base64("other") })).not.toHaveProperty("kvs");
 });
 
-test("more than fits into one answer is refused, and can be read a part at a time", async () => {
-  const { ask } = client();
-  const value = base64("x".repeat(1.4 * mebibyte));
-  for (let at = 0; at < 16; at += 1)
-    await ask("etcdserverpb.KV/Put", { key: base64(`k${at}`), value });
-  const all = { key: base64("k"), range_end: base64("l") };
-  await expect(ask("etcdserverpb.KV/Range", all)).rejects.toThrow(
-    "at most 20 MiB; ask for fewer keys",
-  );
-  expect(await ask("etcdserverpb.KV/Range", { ...all, keys_only: true })).toMatchObject({
-    count: "16",
-  });
-  const some = await ask("etcdserverpb.KV/Range", { ...all, limit: "4" });
-  expect(some).toMatchObject({ more: true, count: "16" });
-});
-
 test("a request has 1.5 MiB at most", async () => {
   const { ask } = client();
   const of = (bytes: number) => ({ key: base64("k"), value: base64("x".repeat(bytes)) });

@@ -1,5 +1,5 @@
 /** etcd's errors, with the same texts, because clients compare them. */
-import { entryBytesMax, lookedAtMax, lookedAtPerSorted, rangeBytesMax } from "../limits.ts";
+import { answerBytesMax, entryBytesMax, lookedAtMax, lookedAtPerSorted } from "../limits.ts";
 
 /** gRPC status codes. @see https://grpc.io/docs/guides/status-codes/ */
 export const codes = {
@@ -107,9 +107,10 @@ export const errors = {
     codes.resourceExhausted,
   ],
   rangeTooLarge: [
-    `etcdserver: the answer is too large: expected at most ${rangeBytesMax / mebibyte} MiB; ask for fewer keys at a time, by a limit`,
+    `etcdserver: the answer is too large: expected at most ${answerBytesMax / mebibyte} MiB; ask for fewer keys at a time, by a limit`,
     codes.resourceExhausted,
   ],
+  unknownService: ["unknown service", codes.notFound],
   compressed: ["grpc: compressed messages are not taken here", codes.unimplemented],
   noSpace: ["etcdserver: mvcc: database space exceeded", codes.resourceExhausted],
   tooManyRequests: ["etcdserver: too many requests", codes.resourceExhausted],

@@ -5,7 +5,8 @@
  * if others wait for its room.
  */
 import { EtcdError } from "../../commands/etcd/errors.ts";
-import type { RangeResponse } from "../../commands/etcd/schema.ts";
+import { create } from "../../commands/etcd/message.ts";
+import { type RangeResponse, rangeResponse } from "../../commands/etcd/schema.ts";
 import { type CallSignal, nodeSignalOf } from "./callSignal.ts";
 import type { Call } from "./context.ts";
 
@@ -114,8 +115,10 @@ const answerRoom = createAnswerRoom({
 
 /** Smaller answers need no room: other limits apply to them. */
 const largeBytes = 1_024 * 1_024;
-/** The bytes of one key's numbers: revisions, version and lease. */
-const numbersBytes = 32;
+/** A longer answer takes no more memory, because it is encoded while it is sent. */
+const encodedBytesMax = 8 * 1_024 * 1_024;
+/** The memory for one key in an answer that is not encoded yet. Its name and value are the store's own. */
+const keyBytes = 100;
 
 /** After a wait it reads again, so that the first result is not held in memory meanwhile. */
 export async function readWithinRoom(
@@ -125,10 +128,41 @@ export async function readWithinRoom(
 ): Promise<RangeResponse> {
   const found = await read();
   if (taker === undefined) return found;
-  const bytes = found.kvs.reduce(
-    (sum, { key, value }) => sum + key.length + value.length + numbersBytes,
-    0,
-  );
+  const bytes = bytesIn(found.kvs, encodedBytesMax) + keyBytes * found.kvs.length;
   const turn = bytes < largeBytes ? null : room.enter(taker, bytes, signal);
   return turn === null ? found : turn.then(read);
+}
+
+/** Stops counting at `bytesMax`. */
+function bytesIn(kvs: RangeResponse["kvs"], bytesMax: number): number {
+  let bytes = 0;
+  for (const { key, value } of kvs) {
+    bytes += key.length + value.length;
+    if (bytes >= bytesMax) return bytesMax;
+  }
+  return bytes;
+}
+
+/** Some 0.5 ms of work to encode. */
+const partBytes = 131_072;
+
+/**
+ * Splits a large answer into messages that, encoded one after another, are the whole answer.
+ *
+ * @returns null if it is small enough to be encoded at once
+ */
+export function partsOf(whole: RangeResponse): (() => Iterable<RangeResponse>) | null {
+  const { header, kvs, more, count } = whole;
+  if (bytesIn(kvs, largeBytes) + keyBytes * kvs.length < largeBytes) return null;
+  return function* () {
+    yield create(rangeResponse, { header });
+    let [begin, bytes] = [0, 0];
+    for (const [at, { key, value }] of kvs.entries()) {
+      bytes += key.length + value.length + 3 * keyBytes;
+      if (bytes < partBytes) continue;
+      yield create(rangeResponse, { kvs: kvs.slice(begin, at + 1) });
+      [begin, bytes] = [at + 1, 0];
+    }
+    yield create(rangeResponse, { kvs: kvs.slice(begin), more, count });
+  };
 }

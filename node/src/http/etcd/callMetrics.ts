@@ -12,7 +12,11 @@ const codeNames = [
 export const canceled = codeNames.indexOf("Canceled");
 
 /** The client sends one message here; all other `streams` take more. */
-const asksOnce = new Set(["etcdserverpb.Maintenance/Snapshot", "v3electionpb.Election/Observe"]);
+const asksOnce = new Set([
+  "etcdserverpb.Maintenance/Snapshot",
+  "v3electionpb.Election/Observe",
+  "grpc.health.v1.Health/Watch",
+]);
 
 const labelsOf = new Map(
   [...Object.keys(calls), ...Object.keys(streams)].map((path) => {

@@ -1,15 +1,19 @@
 /** Sends the answers of gRPC calls: messages, and the final status. */
+import { clientWork } from "../../runtime/lib/clientWork.ts";
 import type { Count } from "../../runtime/ports.ts";
+import type { Steps } from "../../store/steps.ts";
 import { codes } from "../http2/frames.ts";
 import { literal } from "../http2/hpack.ts";
 import {
   finish,
+  messageHeadBytes,
   reply,
   replyWhole,
   reset,
   type Stream,
   send,
   waitingBytesOf,
+  writeMessageHead,
 } from "../http2/stream.ts";
 import type { Failure } from "./context.ts";
 import { framed } from "./messages.ts";
@@ -48,6 +52,46 @@ export function replyOnce(
     send(stream, framed(message));
   } else sendMessage(line, message);
   finish(stream, succeeded);
+}
+
+/** One message, whose parts are encoded when they are taken. */
+export type InParts = { readonly length: number; readonly parts: Iterator<Uint8Array> };
+
+export type PartsReply = {
+  /** Call this when the client has taken everything that was queued. */
+  goOn(): void;
+  sentBytes(): number;
+};
+
+/** Sends the only answer of a call that succeeded, no faster than the client takes it. */
+export function replyInParts(line: Line, { length, parts }: InParts): PartsReply {
+  const { stream } = line;
+  let [sentBytes, isSending] = [0, false];
+
+  function* sendWhileTaken(): Steps<void> {
+    for (let isTaken = true; isTaken && !stream.isClosed; ) {
+      yield;
+      const part = parts.next();
+      if (part.done === true) return finish(stream, succeeded);
+      countSent(line, part.value);
+      sentBytes += part.value.length;
+      isTaken = send(stream, part.value);
+    }
+    isSending = false;
+  }
+
+  function goOn(): void {
+    if (isSending) return;
+    isSending = true;
+    void clientWork.runLater(() => clientWork.runSteps(sendWhileTaken()));
+  }
+
+  const messageHead = Buffer.alloc(messageHeadBytes);
+  writeMessageHead(messageHead, 0, length);
+  replyHead(stream);
+  send(stream, messageHead);
+  goOn();
+  return { goOn, sentBytes: () => sentBytes };
 }
 
 /** Sent before the first message of a call with several answers. */

@@ -6,6 +6,7 @@ import { leaderRequest, leaderResponse } from "../../commands/etcd/queueSchema.t
 import * as schema from "../../commands/etcd/schema.ts";
 import type { Steps } from "../../store/steps.ts";
 import type { Call } from "./context.ts";
+import { healthRequest, healthResponse, watchHealth } from "./health.ts";
 import { keepAlive } from "./keepAlive.ts";
 import { observe } from "./observe.ts";
 import { snapshot } from "./snapshot.ts";
@@ -54,6 +55,7 @@ export const streams: Readonly<Record<string, Streaming>> = {
   ),
   "etcdserverpb.Maintenance/Snapshot": streaming(snapshotRequest, snapshotResponse, snapshot),
   "v3electionpb.Election/Observe": streaming(leaderRequest, leaderResponse, observe),
+  "grpc.health.v1.Health/Watch": streaming(healthRequest, healthResponse, watchHealth),
 };
 
 /** @returns null if the node cannot take the call now; the client was told */

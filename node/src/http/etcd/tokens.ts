@@ -135,6 +135,8 @@ export const forAnybody: ReadonlySet<string> = new Set([
   "etcdserverpb.Cluster/MemberList",
   "etcdserverpb.Lease/LeaseKeepAlive",
   "etcdserverpb.Maintenance/Status",
+  "grpc.health.v1.Health/Check",
+  "grpc.health.v1.Health/Watch",
 ]);
 
 /** The credentials of a request. */

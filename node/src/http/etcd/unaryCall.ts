@@ -1,7 +1,9 @@
 /** A gRPC call with one message each way. Most calls are of this kind, so each needs only one object. */
 import { EtcdError } from "../../commands/etcd/errors.ts";
-import { decode, encodeSteps } from "../../commands/etcd/wire.ts";
+import type { Message } from "../../commands/etcd/message.ts";
+import { decode, encode, encodeSteps, encodeView } from "../../commands/etcd/wire.ts";
 import { clientWork } from "../../runtime/lib/clientWork.ts";
+import type { Steps } from "../../store/steps.ts";
 import { codes } from "../http2/frames.ts";
 import {
   type Listener,
@@ -16,7 +18,15 @@ import { canceled, countCall } from "./callMetrics.ts";
 import { LazySignal } from "./callSignal.ts";
 import { type Call, failureOf } from "./context.ts";
 import type { Admitted, GrpcOptions } from "./grpc.ts";
-import { countReceived, type Line, replyEnd, replyOnce } from "./grpcReply.ts";
+import {
+  countReceived,
+  type InParts,
+  type Line,
+  type PartsReply,
+  replyEnd,
+  replyInParts,
+  replyOnce,
+} from "./grpcReply.ts";
 import { createMessageReader, isOneMessage, type Reader } from "./messages.ts";
 import type { Method } from "./method.ts";
 import { sendBacklog } from "./sendBacklog.ts";
@@ -42,6 +52,8 @@ export class UnaryCall implements Listener, Reader, Taker {
   private isEnded = false;
   /** Gives back the room for a large answer. */
   private leaveRoom: (() => void) | null = null;
+  /** Set for an answer that is encoded while it is sent. */
+  private parts: PartsReply | null = null;
 
   constructor(options: GrpcOptions, stream: Stream, { path, method, waitMs }: UnaryOptions) {
     this.options = options;
@@ -66,6 +78,8 @@ export class UnaryCall implements Listener, Reader, Taker {
       this.message(piece.subarray(messageHeadBytes));
       return;
     }
+    // The time for the answer begins when the message is whole, however slow the client's line is.
+    if (!this.isAsked) this.timer?.refresh();
     this.readPiece ??= createMessageReader(this.line.stream, this);
     this.readPiece(piece);
   }
@@ -92,7 +106,9 @@ export class UnaryCall implements Listener, Reader, Taker {
     if (!this.isAsked) this.fail(new EtcdError("noMessage"));
   }
 
-  drain(): void {}
+  drain(): void {
+    this.parts?.goOn();
+  }
 
   fail(error: unknown): void {
     if (this.isEnded) return;
@@ -108,7 +124,7 @@ export class UnaryCall implements Listener, Reader, Taker {
   }
 
   progress(): number | null {
-    return this.isEnded ? waitingBytesOf(this.line.stream) : null;
+    return this.isEnded ? (this.parts?.sentBytes() ?? 0) - waitingBytesOf(this.line.stream) : null;
   }
 
   cut(): void {
@@ -120,11 +136,13 @@ export class UnaryCall implements Listener, Reader, Taker {
     else this.leaveRoom = leave;
   }
 
-  private answer(message: Uint8Array): void {
+  private answer(message: Uint8Array | InParts): void {
     if (this.isEnded) return;
     this.isEnded = true;
     this.countEnd(0);
-    replyOnce(this.line, message, { hasRoom: this.leaveRoom !== null });
+    if (message instanceof Uint8Array)
+      replyOnce(this.line, message, { hasRoom: this.leaveRoom !== null });
+    else this.parts = replyInParts(this.line, message);
   }
 
   private close(): void {
@@ -140,13 +158,29 @@ export class UnaryCall implements Listener, Reader, Taker {
 /** Longer messages are decoded later, so they are copied: a view is only valid during the call. */
 const viewMax = 16_384;
 
-async function run(method: Method, call: Call, message: Uint8Array): Promise<Uint8Array> {
+async function run(method: Method, call: Call, message: Uint8Array): Promise<Uint8Array | InParts> {
   const { request, response } = method;
   const given = message.length > viewMax ? message.slice() : message;
   const parsed =
     given === message ? decode(request, given) : clientWork.run(() => decode(request, given));
   const answer = await method.run(call, parsed instanceof Promise ? await parsed : parsed);
-  return clientWork.runSteps(encodeSteps(response, answer));
+  const parts = method.partsOf?.(answer) ?? null;
+  if (parts === null) return clientWork.runSteps(encodeSteps(response, answer));
+  return clientWork.runSteps(measured(response, parts));
+}
+
+/** A message begins with its length, so each part is encoded twice. */
+function* measured(schema: Message<unknown>, parts: () => Iterable<unknown>): Steps<InParts> {
+  let length = 0;
+  for (const part of parts()) {
+    length += encodeView(schema, part).length;
+    yield;
+  }
+  return { length, parts: encoded(schema, parts()) };
+}
+
+function* encoded(schema: Message<unknown>, parts: Iterable<unknown>): Generator<Uint8Array, void> {
+  for (const part of parts) yield encode(schema, part);
 }
 
 function onDeadline(call: UnaryCall): void {

@@ -19,6 +19,7 @@ import {
   types,
 } from "../../../../node/src/http/http2/frames.ts";
 import { type Headers, headerOf, literal } from "../../../../node/src/http/http2/hpack.ts";
+import { streamsMax } from "../../../../node/src/http/http2/receive.ts";
 import {
   finish,
   listen,
@@ -309,15 +310,15 @@ test.each<[string, readonly Buffer[], number]>([
 test("calls beyond the most at once are refused, and may be tried again", async () => {
   const begun: Stream[] = [];
   const { port } = await serve((stream) => void begun.push(stream));
-  const words = Array.from({ length: 1_002 }, (_, at) => begin(2 * at + 1));
+  const words = Array.from({ length: streamsMax + 2 }, (_, at) => begin(2 * at + 1));
   const isReset = ({ type }: Frame) => type === types.reset;
   const frames = await say(port, [settled, ...words], (all) => all.filter(isReset).length === 2);
-  expect(begun).toHaveLength(1_000);
+  expect(begun).toHaveLength(streamsMax);
   expect(
     frames.filter(isReset).map(({ stream, payload }) => [stream, payload.readUInt32BE(0)]),
   ).toEqual([
-    [2_001, codes.refused],
-    [2_003, codes.refused],
+    [2 * streamsMax + 1, codes.refused],
+    [2 * streamsMax + 3, codes.refused],
   ]);
 });
 

@@ -1,0 +1,107 @@
+/** Sends the answers of etcd's API as JSON, piece by piece, and no faster than the client takes them. */
+import type { ServerResponse } from "node:http";
+import type { Message } from "../../commands/etcd/message.ts";
+import { clientWork } from "../../runtime/lib/clientWork.ts";
+import type { Steps } from "../../store/steps.ts";
+import type { Taker } from "./answerRoom.ts";
+import { jsonPieces } from "./json.ts";
+
+type JsonTaker = Taker & { hasRoom: boolean; piecesTaken: number | null };
+export type Receiver = { readonly response: ServerResponse; readonly taker: JsonTaker };
+
+export function takerOf(response: ServerResponse): JsonTaker {
+  return {
+    hasRoom: false,
+    piecesTaken: null,
+    progress() {
+      return this.piecesTaken;
+    },
+    cut: () => response.destroy(slowReaderError),
+    onOver(leave) {
+      this.hasRoom = true;
+      if (response.destroyed) leave();
+      else response.once("close", leave);
+    },
+  };
+}
+
+const slowReaderError = new Error("the client did not take its answer");
+/** Time for a client to take the next piece. */
+const takeMs = 30_000;
+
+/** @returns once the client takes more, or is gone */
+async function untilDrained(response: ServerResponse): Promise<void> {
+  const { promise, resolve } = Promise.withResolvers<void>();
+  const late = setTimeout(() => response.destroy(slowReaderError), takeMs);
+  response.once("drain", resolve).once("close", resolve);
+  await promise;
+  clearTimeout(late);
+  response.off("drain", resolve).off("close", resolve);
+}
+
+/** Largest piece that is written at once. */
+const pieceBytes = 131_072;
+/** Some 0.3 ms of work. */
+const madeAtOnce = 32_768;
+
+/** An answer up to this size has its length in the headers. A longer one is made while it is sent. */
+const madeAheadBytes = 4_194_304;
+
+export async function answerInPieces(
+  { response, taker }: Receiver,
+  schema: Message<unknown>,
+  value: unknown,
+): Promise<void> {
+  const texts = jsonPieces(schema, value);
+  for (;;) {
+    const made = clientWork.runSteps(piecesOf(texts, madeAheadBytes));
+    const { pieces, isLast } = made instanceof Promise ? await made : made;
+    if (response.destroyed) return;
+    const length = pieces.reduce((sum, piece) => sum + piece.length, 0);
+    if (!response.headersSent) writeHead(response, 200, isLast ? length : null);
+    const last = isLast ? pieces.pop() : undefined;
+    for (const piece of pieces) {
+      taker.piecesTaken = (taker.piecesTaken ?? 0) + 1;
+      await clientWork.runLater(() => {
+        const isTaken = response.write(piece);
+        // Without room of its own, a short answer counts towards `sendBacklog`.
+        return isTaken || (isLast && !taker.hasRoom) ? null : untilDrained(response);
+      });
+      if (response.destroyed) return;
+    }
+    if (isLast) return void response.end(last);
+  }
+}
+
+/** Takes texts until they have about `bytesMax`, or none is left. */
+export function* piecesOf(
+  texts: Iterator<string>,
+  bytesMax: number,
+): Steps<{ readonly pieces: Buffer[]; readonly isLast: boolean }> {
+  const pieces: Buffer[] = [];
+  let [text, restedAt, length] = ["", 0, 0];
+  const cut = (): void => {
+    const bytes = Buffer.from(text);
+    for (let at = 0; at < bytes.length; at += pieceBytes) {
+      pieces.push(bytes.subarray(at, at + pieceBytes));
+    }
+    [text, restedAt] = ["", 0];
+  };
+  while (length < bytesMax) {
+    const next = texts.next();
+    if (next.done === true) break;
+    text += next.value;
+    length += next.value.length;
+    if (text.length - restedAt < madeAtOnce) continue;
+    restedAt = text.length;
+    if (text.length >= pieceBytes) cut();
+    yield;
+  }
+  cut();
+  return { pieces, isLast: length < bytesMax };
+}
+
+export function writeHead(response: ServerResponse, status: number, length: number | null): void {
+  const known = length === null ? {} : { "content-length": length };
+  response.writeHead(status, { "content-type": "application/json", ...known });
+}

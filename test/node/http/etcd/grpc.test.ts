@@ -1,0 +1,127 @@
+/** etcd's API as a gRPC client and a load balancer meet it, over real sockets. */
+import { once } from "node:events";
+import { type ClientHttp2Session, connect } from "node:http2";
+import { expect, onTestFinished, test } from "vitest";
+import { create, type Message } from "../../../../node/src/commands/etcd/message.ts";
+import * as schema from "../../../../node/src/commands/etcd/schema.ts";
+import { decode, encode } from "../../../../node/src/commands/etcd/wire.ts";
+import { healthRequest, healthResponse } from "../../../../node/src/http/etcd/health.ts";
+import { framed } from "../../../../node/src/http/etcd/messages.ts";
+import type { Service } from "../../../../node/src/runtime/service.ts";
+import { bytesOf } from "../../../../node/src/store/bytes.ts";
+import { converse } from "../../../fuzz/http/client.ts";
+import { loneStore } from "../../../support/loneStore.ts";
+import { host, start } from "../wire.ts";
+
+async function open(overrides: Partial<Service> = {}) {
+  const { server } = await start({ store: loneStore(), ...overrides });
+  const url = `http://${host}:${server.port}`;
+  const session = connect(url, { maxSessionMemory: 1_000 });
+  onTestFinished(() => session.destroy());
+  return { session, url, port: server.port };
+}
+
+function begin(session: ClientHttp2Session, path: string) {
+  const headers = { ":method": "POST", ":path": `/${path}`, "content-type": "application/grpc" };
+  return session.request(headers).on("error", () => undefined);
+}
+
+const messageOf = <Value>(of: Message<Value>, value: Partial<Value>) =>
+  framed(encode(of, create(of, value)));
+
+/** @returns the answer's message, and its status */
+async function call(session: ClientHttp2Session, path: string, message: Buffer) {
+  const stream = begin(session, path).end(message);
+  let status: unknown;
+  for (const event of ["response", "trailers"]) {
+    stream.on(event, (headers: Record<string, unknown>) => {
+      status ??= headers["grpc-status"];
+    });
+  }
+  const bytes = Buffer.concat(await stream.toArray());
+  if (bytes.length > 0) expect(bytes.readUInt32BE(1)).toBe(bytes.length - 5);
+  return { status, message: bytes.subarray(5) };
+}
+
+const put = (key: string, value: string) =>
+  messageOf(schema.putRequest, { key: bytesOf(key), value: bytesOf(value) });
+
+test("an answer of more than 20 MiB comes whole, by gRPC and as JSON", async () => {
+  const { session, url } = await open();
+  const keys = Array.from({ length: 22 }, (_, at) => `k${String(at).padStart(2, "0")}`);
+  const valueFor = (key: string) => key.padEnd(1_048_576, key);
+  for (const key of keys) await call(session, "etcdserverpb.KV/Put", put(key, valueFor(key)));
+  const shown = keys.slice(0, -1);
+
+  const all = messageOf(schema.rangeRequest, {
+    key: bytesOf("k"),
+    range_end: bytesOf("l"),
+    limit: 21,
+  });
+  const { status, message } = await call(session, "etcdserverpb.KV/Range", all);
+  const answer = decode(schema.rangeResponse, message);
+  expect({ ...answer, status }).toMatchObject({
+    status: "0",
+    more: true,
+    count: 22,
+    header: { revision: 23 },
+  });
+  expect(answer.kvs.map(({ key, value }) => value === valueFor(key) && key)).toEqual(shown);
+
+  const body = JSON.stringify({ key: btoa("k"), range_end: btoa("l"), limit: 21 });
+  const response = await fetch(`${url}/v3/kv/range`, { method: "POST", body });
+  const { kvs, count } = (await response.json()) as {
+    count: string;
+    kvs: { key: string; value: string }[];
+  };
+  expect(count).toBe("22");
+  expect(kvs.map(({ key, value }) => atob(value) === valueFor(atob(key)) && atob(key))).toEqual(
+    shown,
+  );
+});
+
+test("a client may send a long message at once, when its length is known", async () => {
+  const { session } = await open();
+  const message = put("large", "x".repeat(1_048_576));
+  const stream = begin(session, "etcdserverpb.KV/Put");
+  stream.write(message.subarray(0, 100));
+  await expect.poll(() => session.state.remoteWindowSize).toBeGreaterThan(message.length);
+  const answered = once(stream.resume().end(message.subarray(100)), "trailers");
+  expect(await answered).toMatchObject([{ "grpc-status": "0" }, 5, expect.anything()]);
+});
+
+test("a connection with 1,100 watches serves a read, and lasts when they are cancelled", async () => {
+  const { session } = await open();
+  const create_request = create(schema.watchCreateRequest, { key: bytesOf("k") });
+  const watches = Array.from({ length: 1_100 }, () => begin(session, "etcdserverpb.Watch/Watch"));
+  for (const watch of watches) watch.write(messageOf(schema.watchRequest, { create_request }));
+  await Promise.all(watches.map((watch) => once(watch, "data")));
+  const read = () =>
+    call(session, "etcdserverpb.KV/Range", messageOf(schema.rangeRequest, { key: bytesOf("k") }));
+  expect((await read()).status).toBe("0");
+  for (const watch of watches) watch.close(8);
+  await Promise.all(watches.map((watch) => once(watch.resume(), "close")));
+  expect((await read()).status).toBe("0");
+});
+
+test("probes and load balancers learn whether the node serves", async () => {
+  const health = { ok: true, reason: "no leader" };
+  const { session, url, port } = await open({ health: () => ({ ...health }) });
+  const check = (service: string) =>
+    call(session, "grpc.health.v1.Health/Check", messageOf(healthRequest, { service }));
+  const statusAt = async (path: string) => (await fetch(`${url}${path}`)).status;
+  const watched: string[] = [];
+  begin(session, "grpc.health.v1.Health/Watch")
+    .on("data", (bytes: Buffer) => watched.push(decode(healthResponse, bytes.subarray(5)).status))
+    .end(messageOf(healthRequest, {}));
+  await expect.poll(() => watched).toEqual(["SERVING"]);
+  expect(decode(healthResponse, (await check("")).message).status).toBe("SERVING");
+  expect((await check("other")).status).toBe("5");
+  expect([await statusAt("/livez"), await statusAt("/readyz?verbose")]).toEqual([200, 200]);
+  const withoutHost = await converse(port, [Buffer.from("GET /health HTTP/1.0\r\n\r\n")]);
+  expect(String(withoutHost)).toMatch(/^HTTP\/1.1 200 /);
+
+  health.ok = false;
+  await expect.poll(() => watched).toEqual(["SERVING", "NOT_SERVING"]);
+  expect([await statusAt("/livez"), await statusAt("/readyz")]).toEqual([200, 503]);
+});
