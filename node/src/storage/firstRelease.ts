@@ -11,7 +11,7 @@ import { type Digest, type Hash, hash } from "../consensus/state/ids.ts";
 import { origin } from "../consensus/state/log.ts";
 import { orUnusable } from "./faults.ts";
 import { firstReleaseVersion, magics, preambleBytes, readPreamble } from "./format.ts";
-import { replayWith } from "./recovery.ts";
+import { damageOf, replayWith } from "./recovery.ts";
 import { scanSegments, sequencesIn } from "./scan.ts";
 import { snapshotPath } from "./snapshots.ts";
 
@@ -31,6 +31,7 @@ export type FormerLog = {
   } | null;
   /** The entries after the snapshot. */
   readonly entries: readonly FormerEntry[];
+  readonly damage: string | null;
 };
 
 const headerShape = z.object({
@@ -52,9 +53,10 @@ export function readFirstRelease(directory: string, digest: Digest): FormerLog {
     const { at, firstSegment } = stored?.header ?? { at: origin, firstSegment: 1 };
     const sequences = sequencesIn(directory).filter((sequence) => sequence >= firstSegment);
     const scan = scanSegments(directory, sequences, firstSegment, firstReleaseVersion);
-    const { entries } = replayWith(readFormerEntry, scan, at, digest);
+    const { entries, cut } = replayWith(readFormerEntry, scan, at, digest);
     const snapshot = stored && { index: at.index, term: at.term, state: stored.state };
-    return { snapshot, entries };
+    const isSnapshotDamaged = stored === null && existsSync(snapshotPath(directory));
+    return { snapshot, entries, damage: damageOf(directory, isSnapshotDamaged, cut) };
   });
 }
 

@@ -65,19 +65,37 @@ export function recoverLog(options: RecoveryOptions): RecoveredLog {
   });
 }
 
-/** Reads the log without changing anything. It ends where the data is damaged. @throws StorageError */
+/**
+ * Reads the log without changing anything. It ends where the data is damaged. A log whose last segments are missing
+ * looks like a shorter one: nothing on the disk names them.
+ *
+ * @returns `damage` as `damageOf` @throws StorageError
+ */
 export function readLog(
   directory: string,
   digest: Digest,
-): Pick<RecoveredLog, "stored" | "entries"> {
+): Pick<RecoveredLog, "stored" | "entries"> & { readonly damage: string | null } {
   return orUnusable(directory, () => {
     const read = readSnapshot(directory);
     const stored = read === "damaged" ? null : read;
     const firstSequence = stored?.firstSegment ?? 1;
     const sequences = sequencesIn(directory).filter((sequence) => sequence >= firstSequence);
     const scan = scanSegments(directory, sequences, firstSequence);
-    return { stored, entries: replay(scan, stored?.snapshot.at ?? origin, digest).entries };
+    const { entries, cut } = replay(scan, stored?.snapshot.at ?? origin, digest);
+    return { stored, entries, damage: damageOf(directory, read === "damaged", cut) };
   });
+}
+
+/** The file and its fault, for people; null if the log is whole, or ends in a torn write. */
+export function damageOf(
+  directory: string,
+  isSnapshotDamaged: boolean,
+  cut: Cut | null,
+): string | null {
+  if (isSnapshotDamaged) return `${snapshotPath(directory)} is damaged`;
+  if (cut === null || cut.torn) return null;
+  const path = pathOfSegment(directory, cut.sequence);
+  return `the log breaks off at byte ${cut.at} of ${path} (${cut.fault.reason})`;
 }
 
 /** Removes files left by a process that ended before it could tidy up. */

@@ -11,6 +11,7 @@ export type Task =
       readonly prefix: string;
       /** A data directory to read instead of a cluster. */
       readonly from?: string;
+      readonly acceptLoss: boolean;
     }
   | {
       readonly kind: "restore";
@@ -18,6 +19,7 @@ export type Task =
       readonly prefix: string;
       readonly others: Others;
       readonly leased: boolean;
+      readonly acceptLoss: boolean;
     };
 
 export type StoreOptions = {
@@ -45,7 +47,8 @@ names them: \`store save desks.jsonl --prefix dstack-cluster/desks/\`, and \`sto
 Guarded tables, such as jobs and events, can be saved but not restored.
 
 For a cluster that lost most of its machines, both also read the disk of a member that is left. Among several in one
-folder they take the one whose log reaches furthest.
+folder they take the one whose log reaches furthest. If that log is damaged, they refuse, and name the file and
+the last revision that can be read.
 
 With permissions on, pass --user and set ETCDCTL_PASSWORD, or pass --token, as \`login\` prints it.
 `;
@@ -94,9 +97,8 @@ function commandFor(decide: (task: Task) => void): Command {
     .argument("<file>", "a new file; - for standard output")
     .option(...prefixOption)
     .option("--from <dir>", "a stopped node's data directory, or a folder with several")
-    .action((file: string, how: { readonly prefix: string; readonly from?: string }) =>
-      decide({ kind: "save", file, ...how }),
-    );
+    .option(...lossOption)
+    .action((file: string, how: Saving) => decide({ kind: "save", file, ...how }));
   store
     .command("restore")
     .description("write saved keys to the store; run it again to continue after a failure")
@@ -112,6 +114,7 @@ function commandFor(decide: (task: Task) => void): Command {
         .conflicts("keep"),
     )
     .option("--leased", "also restores keys that had leases, without their leases", false)
+    .option(...lossOption)
     .action((file: string, { keep, overwrite, ...how }: Restoring) => {
       const others = keep ? "keep" : overwrite ? "overwrite" : "refuse";
       decide({ kind: "restore", file, others, ...how });
@@ -119,7 +122,10 @@ function commandFor(decide: (task: Task) => void): Command {
   return store;
 }
 
+type Saving = { readonly prefix: string; readonly from?: string; readonly acceptLoss: boolean };
+
 type Restoring = {
+  readonly acceptLoss: boolean;
   readonly prefix: string;
   readonly keep: boolean;
   readonly overwrite: boolean;
@@ -127,6 +133,11 @@ type Restoring = {
 };
 
 const prefixOption = ["--prefix <text>", "only keys with this prefix", ""] as const;
+const lossOption = [
+  "--accept-loss",
+  "uses a damaged data directory up to the damage",
+  false,
+] as const;
 
 function pin(text: string): string {
   if (/^sha256\/\/[A-Za-z0-9+/]{43}=$/.test(text)) return text;

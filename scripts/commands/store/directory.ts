@@ -21,6 +21,7 @@ import { noBytes, startingWith } from "../../../node/src/store/bytes.ts";
 import { visitKeys } from "../../../node/src/store/keyspace.ts";
 import { finish } from "../../../node/src/store/steps.ts";
 import { UsageError } from "../../lib/command.ts";
+import { complain } from "../../lib/terminal.ts";
 import type { Saved } from "./file.ts";
 import { type FormerCounter, formerCounterOf } from "./formerCounter.ts";
 
@@ -34,7 +35,12 @@ export type Stored = {
 };
 
 /** How far a log reaches. The one with the newest term, and then the longest one, has all that was acknowledged. */
-type Read = { readonly term: number; readonly index: number; readonly load: () => Stored };
+type Read = {
+  readonly term: number;
+  readonly index: number;
+  readonly damage: string | null;
+  readonly load: () => Stored;
+};
 
 export function isDirectory(path: string): boolean {
   return statSync(path, { throwIfNoEntry: false })?.isDirectory() === true;
@@ -42,19 +48,35 @@ export function isDirectory(path: string): boolean {
 
 /**
  * @param path a node's data directory, or a folder with several
- * @throws UsageError if there is none; StorageError if a node uses one of them, or it cannot be read
+ * @param acceptLoss whether a damaged log is used, as far as it can be read
+ * @throws UsageError if there is none; StorageError if a node uses one of them, or it cannot be read; Error if the log
+ *   that reaches furthest is damaged
  */
-export function readDirectory(path: string): Stored {
+export function readDirectory(path: string, acceptLoss: boolean): Stored {
   if (!isDirectory(path)) throw new UsageError(`${path}: expected a directory`);
   const inside = readdirSync(path, { withFileTypes: true }).flatMap((entry) =>
     entry.isDirectory() ? [join(path, entry.name)] : [],
   );
   const found = [path, ...inside].filter(isNodes).map(readNode);
-  const [newest] = found.sort((a, b) => b.term - a.term || b.index - a.index);
-  if (newest !== undefined) return newest.load();
-  throw new UsageError(
-    `${path} has no log: expected a node's data directory, with files such as 00000001.segment, or a folder with several`,
+  const damaged = ({ damage }: Read) => Number(damage !== null);
+  const [newest, ...others] = found.sort(
+    (a, b) => b.term - a.term || b.index - a.index || damaged(a) - damaged(b),
   );
+  if (newest === undefined)
+    throw new UsageError(
+      `${path} has no log: expected a node's data directory, with files such as 00000001.segment, or a folder with several`,
+    );
+  const stored = newest.load();
+  for (const { damage } of others) {
+    if (damage !== null) complain(`warning: ${damage}; ${stored.directory} is read instead`);
+  }
+  if (newest.damage === null) return stored;
+  const loss = `${newest.damage}: all writes after revision ${stored.revision} are lost`;
+  if (!acceptLoss) {
+    throw new Error(`${loss}; expected an intact member's directory, or --accept-loss`);
+  }
+  complain(`warning: ${loss}`);
+  return stored;
 }
 
 function isNodes(directory: string): boolean {
@@ -88,7 +110,7 @@ function lock(directory: string): () => void {
 }
 
 function readPresent(directory: string): Read {
-  const { stored, entries } = readLog(directory, sha256Chain);
+  const { stored, entries, damage } = readLog(directory, sha256Chain);
   const { term = 0, index = 0 } = entries.at(-1) ?? stored?.snapshot.at ?? {};
   const load = (): Stored => {
     const machine = createStateMachine({ sha256: sha256Bytes, makeSalt });
@@ -108,17 +130,17 @@ function readPresent(directory: string): Read {
     });
     return { directory, revision: String(machine.committed().data), keys, counter: null };
   };
-  return { term, index, load };
+  return { term, index, damage, load };
 }
 
 function readFormer(directory: string): Read {
-  const { snapshot, entries } = readFirstRelease(directory, sha256Chain);
+  const { snapshot, entries, damage } = readFirstRelease(directory, sha256Chain);
   const { term = 0, index = 0 } = entries.at(-1) ?? snapshot ?? {};
   const load = (): Stored => {
     const counter = formerCounterOf(snapshot?.state ?? null, entries);
     return { directory, revision: String(index), keys: [], counter };
   };
-  return { term, index, load };
+  return { term, index, damage, load };
 }
 
 function commandOf({ index, term, timeMs, body }: Entry): CommandEntry[] {

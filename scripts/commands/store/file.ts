@@ -63,13 +63,17 @@ export async function writeSaved(
 export async function readSaved(file: string): Promise<readonly Saved[]> {
   const input = file === "-" ? process.stdin : createReadStream(file);
   const lines: Partial<Saved & { format: string; keys: number }>[] = [];
+  const numbers: number[] = [];
   if (file !== "-") {
     await once(input, "open").catch((error: unknown) => {
       throw new UsageError(reasonOf(error));
     });
   }
   try {
-    for await (const { text, number } of linesIn(input)) lines.push(lineOf(text, number));
+    for await (const { text, number } of linesIn(input)) {
+      lines.push(lineOf(text, number));
+      numbers.push(number);
+    }
   } catch (error) {
     throw new UsageError(`${file}: ${reasonOf(error)}`);
   }
@@ -80,15 +84,25 @@ export async function readSaved(file: string): Promise<readonly Saved[]> {
   if (last?.keys !== lines.length) {
     throw new UsageError(`${file} is not whole: expected its last line to count its keys`);
   }
-  const damaged = lines.findIndex(({ key, value }) => !isBase64(key) || !isBase64(value));
-  if (damaged >= 0) {
-    throw new UsageError(`${file}: entry ${damaged + 1}: expected a key and a value in base64`);
+  const lineOfKey = new Map<string, number | undefined>();
+  for (const [at, { key, value }] of lines.entries()) {
+    const number = numbers[at + 1];
+    const refusal = (why: string) => new UsageError(`${file}: line ${number}: ${why}`);
+    if (!isBase64(key) || !isBase64(value)) {
+      throw refusal("expected a key and a value in base64, with padding");
+    }
+    if (key === "") throw refusal("expected a key that is not empty");
+    if (lineOfKey.has(key)) {
+      throw refusal(`its key is in line ${lineOfKey.get(key)} too; expected each key once`);
+    }
+    lineOfKey.set(key, number);
   }
   return lines as readonly Saved[];
 }
 
-function isBase64(text: unknown): boolean {
-  return typeof text === "string" && !/[^A-Za-z0-9+/=]/.test(text);
+/** Only the one spelling that etcd answers with: a restore compares texts. */
+function isBase64(text: unknown): text is string {
+  return typeof text === "string" && Buffer.from(text, "base64").toString("base64") === text;
 }
 
 function lineOf(text: string, number: number): object {

@@ -27,7 +27,7 @@ export async function main(args: readonly string[]): Promise<Result> {
     throw new UsageError("the standard output cannot have both: expected a file, or no --json");
   }
   if (task.kind === "save" && task.from !== undefined) {
-    const { counter, ...stored } = readDirectory(task.from);
+    const { counter, ...stored } = readDirectory(task.from, task.acceptLoss);
     if (counter !== null) {
       throw new UsageError(
         `${task.from} holds a counter of the first release, and no keys: expected \`dstack-cluster store restore ${task.from}\`, which carries it into a new cluster`,
@@ -37,7 +37,10 @@ export async function main(args: readonly string[]): Promise<Result> {
   }
   // Read this first: if it cannot be used, no cluster is needed.
   const stored =
-    task.kind === "restore" && isDirectory(task.file) ? readDirectory(task.file) : null;
+    task.kind === "restore" && isDirectory(task.file)
+      ? readDirectory(task.file, task.acceptLoss)
+      : null;
+  if (stored !== null) complain(`${stored.directory} reaches to revision ${stored.revision}`);
   const etcd = await openEtcd(await accessOf(options));
   try {
     if (task.kind === "save") return await save(await readKeys(etcd, task.prefix), task);

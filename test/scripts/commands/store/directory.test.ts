@@ -1,9 +1,10 @@
 /** Reads data directories that releases wrote, as they are left when a cluster is gone. */
-import { cp, mkdtemp, readFile, rm } from "node:fs/promises";
+import { cp, mkdtemp, readFile, rm, truncate, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { lockDirectory } from "../../../../node/src/storage/lock.ts";
+import { readSaved, writeSaved } from "../../../../scripts/commands/store/file.ts";
 import { stepsOf } from "../../../../scripts/commands/store/formerCounter.ts";
 import { main } from "../../../../scripts/commands/store/main.ts";
 import { host, start } from "../../../node/http/wire.ts";
@@ -105,4 +106,56 @@ test("increments without a key are taken together, as far as one call can raise 
     { by: 3, key: "a", value: 2 ** 31 + 9 },
     { by: 1, key: null, value: 2 ** 31 + 10 },
   ]);
+});
+
+async function copyOf(commit: string): Promise<string> {
+  const node = join(await mkdtemp(join(directory, "copy-")), "node1");
+  await cp(join(released, commit), node, { recursive: true });
+  return node;
+}
+
+async function overwrite(path: string): Promise<void> {
+  const bytes = await readFile(path);
+  await writeFile(path, bytes.fill(0xff, 1_000, 1_020));
+}
+
+test.each([
+  ["2ec4a629", "00000002.segment", overwrite, /at byte \d+ of .*02.segment/],
+  ["2ec4a629", "snapshot", overwrite, /snapshot is damaged/],
+  ["d805584", "00000002.segment", overwrite, /at byte \d+ of .*02.segment/],
+])("a directory of %s with a damaged %s is refused", async (commit, file, harm, message) => {
+  const node = await copyOf(commit);
+  await harm(join(node, file));
+  await expect(main(["restore", node])).rejects.toThrow(message);
+  await expect(main(["save", `${node}.jsonl`, "--from", node])).rejects.toThrow(
+    /after revision \d+ are lost; .* --accept-loss/,
+  );
+});
+
+test("a missing segment is a loss that has to be accepted, unless another member is intact", async () => {
+  const node = await copyOf("2ec4a629");
+  await Promise.all(["snapshot", "00000001.segment"].map((file) => rm(join(node, file))));
+  const save = (name: string, ...more: readonly string[]) =>
+    main(["save", `${node}.${name}`, "--from", join(node, ".."), ...more]);
+  await expect(save("refused")).rejects.toThrow("segment 1 is missing");
+  expect(await save("accepted", "--accept-loss")).toMatchObject({ document: { keys: 0 } });
+  await cp(join(released, "2ec4a629"), join(node, "../node2"), { recursive: true });
+  expect(await save("intact")).toMatchObject({ document: { revision: "123" } });
+});
+
+test("a write that a crash cut short is no damage", async () => {
+  const node = await copyOf("2ec4a629");
+  const segment = join(node, "00000002.segment");
+  await truncate(segment, (await readFile(segment)).length - 5);
+  expect(await main(["save", `${node}.jsonl`, "--from", node])).toMatchObject({ exitCode: 0 });
+});
+
+test.each([
+  [{ key: "Yg==", value: "aGVsbG8" }, "line 3: expected a key and a value in base64"],
+  [{ key: "YQ==", value: "" }, "line 3: its key is in line 2 too"],
+  [{ key: "", value: "" }, "line 3: expected a key that is not empty"],
+])("a file with the entry %j is refused as a whole", async (entry, message) => {
+  const file = join(await mkdtemp(join(directory, "file-")), "keys.jsonl");
+  await writeSaved(file, { revision: "1", keys: [{ key: "YQ==", value: "" }, entry] });
+  await expect(readSaved(file)).rejects.toThrow(message);
 });

@@ -122,7 +122,7 @@ test("a file that broke off, or is another, is not restored", async () => {
   await writeFile(part, lines.slice(0, -1).join("\n"));
   await expect(one.store("restore", part)).rejects.toThrow("is not whole");
   await writeFile(part, lines.with(2, '{"key":"Yg==","value":"by hand!"}').join("\n"));
-  await expect(one.store("restore", part)).rejects.toThrow("entry 2: expected a key and a value");
+  await expect(one.store("restore", part)).rejects.toThrow("line 3: expected a key and a value");
   await writeFile(part, `\ufeff${lines.join("\r\n")}\r\n\r\n`, "utf16le");
   expect(await one.store("restore", part)).toMatchObject({ exitCode: 0 });
   await writeFile(part, '{"a":1}\n');
