@@ -40,18 +40,31 @@ function memberCheck({ values }: Deployed): string {
   return `set -eu
 cd "$(dirname "$0")"
 : "\${1:?the member, such as node1}"
+refuse() { echo "error: $member.env: $1" >&2; exit 2; }
+member="$1"
+[ -r "$1.env" ] || refuse "there is no such file to read"
+case "$(od -An -tx1 -N2 "$1.env" | tr -d ' ')" in
+  efbb | fffe | feff) refuse "it begins with a byte-order mark; expected UTF-8 without one" ;;
+esac
+lines="$(tr -d '\\r' < "$1.env")"
+# Sets name to the first variable whose line matches.
+has() {
+  name="$(printf '%s\\n' "$lines" | grep -E "$1" | head -n 1 | cut -d = -f 1)"
+  [ -n "$name" ]
+}
+# vmm-cli.py, phala and the machine read all of these differently, so the node would get another value.
+if has '^([[:blank:]]*export[[:blank:]][^=]*|[[:blank:]]+[A-Z0-9_]+|[[:blank:]]*[A-Z0-9_]+[[:blank:]]+)='; then
+  refuse "$name: expected NAME=value, without export or blanks"
+fi
+if has "^(RPC_KEYS|DATABASE_PASSWORD)=.*[#\\\\[:blank:]'\\"]"; then
+  refuse "$name has a blank, #, quote or backslash; expected a value without them"
+fi
+if has "^[A-Z0-9_]+=[[:blank:]]*['\\"]"; then refuse "$name is in quotes; expected a value without them"; fi
 needed="ENDPOINT PEER_ENDPOINT${keys}"
 if grep -q "{gatewayDomain}" "$1.env"; then needed="$needed GATEWAY_DOMAIN"; fi
-for name in $needed; do
-  grep -q "^$name=." "$1.env" || { echo "error: $1.env: $name is not set" >&2; exit 2; }
-done
-# vmm-cli.py, phala and the machine read these characters differently, so the node would get another value.
-odd="^(RPC_KEYS|DATABASE_PASSWORD)=([^'\\"]*[#\\\\[:blank:]]|[^'\\"]+['\\"])"
-if grep -Eq "$odd" "$1.env"; then
-  name=$(grep -Em 1 "$odd" "$1.env" | cut -d = -f 1)
-  echo "error: $1.env: $name has a blank, #, quote or backslash; expected a value without them" >&2
-  exit 2
-fi`;
+for each in $needed; do
+  has "^$each=.*[^[:blank:]]" || refuse "$each is not set"
+done`;
 }
 
 function vmmScript(deployment: Deployed): string {

@@ -114,7 +114,7 @@ test.each(["vmm.sh", "phala.sh"])("%s names what a member's file lacks", async (
   await expect(callsOf(keyed, script)).rejects.toThrow(/node1.env: GATEWAY_DOMAIN is not set/);
 });
 
-test.each(["a#b", "a b", "a\\", "a'b", '#"'])(
+test.each(["a#b", "a b", "a\\", "a'b", '#"', '"a#b"', "'a b'", '"ab"'])(
   "no machine starts with the password %s, which would arrive as another",
   async (password) => {
     const folder = await written(31_337);
@@ -129,6 +129,22 @@ test.each(["a#b", "a b", "a\\", "a'b", '#"'])(
     expect(await callsOf(folder, "vmm.sh", env)).toHaveLength(1);
   },
 );
+
+test.each([
+  ["export", (text: string) => `${text}export DATABASE_PASSWORD=a#b\n`, "without export"],
+  ["quotes", (text: string) => `${text}OTHER="a"\n`, "OTHER is in quotes"],
+  ["a byte-order mark", (text: string) => `\ufeff${text}`, "begins with a byte-order mark"],
+  [
+    "an empty value before a Windows line end",
+    (text: string) => text.replace(/^(GATEWAY_DOMAIN=).*/m, "$1").replaceAll("\n", "\r\n"),
+    "GATEWAY_DOMAIN is not set",
+  ],
+])("no machine starts with %s in its file", async (_, change, message) => {
+  const folder = await written(31_337);
+  const file = join(folder, "node1.env");
+  await writeFile(file, change(await readFile(file, "utf8")));
+  await expect(callsOf(folder, "vmm.sh")).rejects.toThrow(message);
+});
 
 test.each(["v1.1.18+d27a321", "1.1.22", "0.9.0"])("phala %s is too old", async (phala) => {
   const asked = callsOf(await written(8_453), "phala.sh", { phala });
