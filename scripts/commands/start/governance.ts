@@ -1,12 +1,14 @@
 /** Has a cluster follow the governance that its chain has from the start, so that votes take effect. */
 import { rpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
-import { get, put } from "../../lib/get.ts";
+import { type Answer, get, put } from "../../lib/get.ts";
+import { becomes } from "../../lib/wait.ts";
 import { findDevelopmentGovernance, governanceParts } from "../../testbed/chain/governance.ts";
 import type { Cluster } from "../../testbed/cluster/handle.ts";
 import { bookSource, sourceOf, sources } from "../governance/sources.ts";
 
 const answerMsMax = 5_000;
-const [ok, unauthorized, notFound] = [200, 401, 404];
+const leaderMsMax = 30_000;
+const [ok, unauthorized, notFound, unavailable] = [200, 401, 404, 503];
 
 /**
  * Does not wait until members have read it. Keeps the sources that an earlier start or a user has set.
@@ -20,7 +22,7 @@ export async function followGovernance(
 ): Promise<void> {
   const urlOf = (name: string) => `${member}/api/v1/events/sources/${name}`;
   const isUnknown = async (name: string) =>
-    (await get(urlOf(name), answerMsMax)).status === notFound;
+    (await onceAvailable(() => get(urlOf(name), answerMsMax))).status === notFound;
   if (!(await isUnknown("clusterparams"))) return;
   const { SUSPECT_AFTER_MS: own } = process.env;
   if (own !== undefined) {
@@ -30,10 +32,21 @@ export async function followGovernance(
   const rpc = rpcEndpoint(rpcUrl, 0, answerMsMax);
   const parts = await governanceParts(rpc, await findDevelopmentGovernance(rpc, contract));
   const follow = async (name: string, source: object) => {
-    const { status, text } = await put(urlOf(name), source, answerMsMax);
+    const { status, text } = await onceAvailable(() => put(urlOf(name), source, answerMsMax));
     if (status === unauthorized) throw new Error("permissions are on, and it takes a --token");
     if (status !== ok) throw new Error(`${name}: ${status} ${text}`);
   };
   if (await isUnknown("jobbook")) await follow("jobbook", await bookSource(rpc, contract));
   await Promise.all(sources.map((name) => follow(name, sourceOf(parts, name))));
+}
+
+/** Asks again while the member has no leader, as it may just after a start. @throws Error if that lasts */
+export async function onceAvailable(ask: () => Promise<Answer>): Promise<Answer> {
+  let answer = await ask();
+  const isAvailable = async () => {
+    if (answer.status === unavailable) answer = await ask();
+    return answer.status !== unavailable;
+  };
+  if (await becomes(isAvailable, leaderMsMax)) return answer;
+  throw new Error(`${answer.status} ${answer.text}`);
 }
