@@ -276,3 +276,7 @@ test("pages of other sites change nothing, however a browser has them send it", 
   expect([await send("/v3/kv/put", page), await send("/v3/kv/put", form)]).toEqual([400, 200]);
   expect([await send("/increment", page), await send("/increment", form)]).toEqual([403, 400]);
 });
+
+test("clients leave members' channels room within the gateway's 2,000 connections", () => {
+  expect(httpLimits.gatewayConnectionsMax).toBeLessThanOrEqual(2_000 - 100);
+});

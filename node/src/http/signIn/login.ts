@@ -76,7 +76,7 @@ export function createLogin(options: LoginOptions, nowMs = () => performance.now
         !Number.isNaN(Date.parse(issuedAt)) &&
         message === loginMessage(placeOf(service, origins, site), { address, nonce, issuedAt });
       if (!isOurs) throw refused("the message: expected the text that this node gave, unchanged");
-      if (!(await isSigned(address.toLowerCase(), message, signature))) {
+      if (!(await isSigned(address.toLowerCase(), message, signature.trim().toLowerCase()))) {
         throw refused(`the signature: expected one of ${address} over the message`);
       }
       if (!nonces.take(nonce)) {
@@ -108,17 +108,22 @@ export function createLogin(options: LoginOptions, nowMs = () => performance.now
 
 /** The calls throw by their promise: CallError, if there were too many, or the chain does not answer. */
 function rationed(call: CallContract, nowMs: () => number): CallContract {
-  let calledMs: readonly number[] = [];
+  let calls: readonly { readonly to: string; readonly atMs: number; isEmpty: boolean }[] = [];
   const asking = "the signature is not by the address's key, and a contract there cannot be asked";
   return async (to, data) => {
     const { most, withinMs } = contractCalls;
-    calledMs = calledMs.filter((atMs) => nowMs() - atMs < withinMs);
-    if (calledMs.length >= most) throw overloaded(`${asking} more than ${most} times a minute`);
-    calledMs = [...calledMs, nowMs()];
-    return await call(to, data).catch((error: unknown) => {
+    calls = calls.filter(({ atMs }) => nowMs() - atMs < withinMs);
+    // An address without code answers nothing, whatever the signature: more tries need not use up the allowance.
+    if (calls.some((earlier) => earlier.to === to && earlier.isEmpty)) return null;
+    if (calls.length >= most) throw overloaded(`${asking} more than ${most} times a minute`);
+    const made = { to, atMs: nowMs(), isEmpty: false };
+    calls = [...calls, made];
+    const answer = await call(to, data).catch((error: unknown) => {
       const reason = `${asking}: ${reasonOf(error)}`;
       throw new CallError({ code: "node.unavailable", reason }, reason);
     });
+    made.isEmpty = answer === "0x";
+    return answer;
   };
 }
 

@@ -137,6 +137,24 @@ test("a hardware wallet signs in, whose v is 0 or 1", async () => {
   expect(await login({ message, signature })).toMatchObject({ status: 200 });
 });
 
+test("a signature may be pasted with blanks around it, and in capitals", async () => {
+  const { login, messageFor } = node(() => own);
+  const message = await messageFor(own);
+  const signature = ` ${(await account.signMessage({ message })).toUpperCase()}\n`;
+  expect(await login({ message, signature })).toMatchObject({ status: 200 });
+});
+
+test("wrong signatures for an address without code stay 401, and ask the chain once", async () => {
+  const callContract = vi.fn<AppOptions["callContract"]>().mockResolvedValue("0x");
+  const { login, messageFor } = node(() => own, {}, { callContract });
+  const message = await messageFor(own);
+  const signature = await stranger.signMessage({ message });
+  for (let nth = 0; nth < 7; nth += 1) {
+    expect(await login({ message, signature })).toMatchObject({ status: 401 });
+  }
+  expect(callContract).toHaveBeenCalledTimes(1);
+});
+
 test("a multisig that owns the contract is root if it says that it signed, and is asked only so often", async () => {
   const multisig = `0x${"5a".repeat(20)}`;
   const signature = `0x${"ab".repeat(130)}` as const;
