@@ -33,7 +33,9 @@ async function runPackage() {
 }
 
 function handOver(node, program) {
-  const child = spawn(node, [program, ...args], { stdio: "inherit" });
+  // SIGKILL cannot be passed on, so the child watches for this process's end (main.ts).
+  const env = { ...process.env, DSTACK_CLUSTER_LAUNCHER: String(process.pid) };
+  const child = spawn(node, [program, ...args], { stdio: "inherit", env });
   // A terminal sends Ctrl-C to the child as well. Signals to this process alone must be passed on.
   process.on("SIGINT", () => undefined);
   for (const signal of ["SIGTERM", "SIGHUP"]) process.on(signal, () => child.kill(signal));

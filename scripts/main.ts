@@ -3,6 +3,7 @@ import module from "node:module";
 import "./lib/olderNode.ts";
 import { compileCacheDir } from "./lib/compileCache.ts";
 
+endWithLauncher();
 // Node.js 20 has no such cache.
 module.enableCompileCache?.(compileCacheDir);
 const [{ run }, { flushed }] = await Promise.all([
@@ -13,3 +14,16 @@ const exitCode = await run(process.argv.slice(2));
 await flushed();
 // A cancelled command may still wait for an answer on which nothing depends.
 process.exit(exitCode);
+
+/** If `dstack-cluster.js` is killed, the command must not go on unseen, with its locks. */
+function endWithLauncher(): void {
+  const { DSTACK_CLUSTER_LAUNCHER: launcher } = process.env;
+  if (launcher === undefined) return;
+  // Programs that this one starts have another parent.
+  Reflect.deleteProperty(process.env, "DSTACK_CLUSTER_LAUNCHER");
+  const timer = setInterval(() => {
+    if (process.ppid === Number(launcher)) return;
+    clearInterval(timer);
+    process.kill(process.pid, "SIGTERM");
+  }, 250).unref();
+}

@@ -1,4 +1,7 @@
-import { spawnSync } from "node:child_process";
+import { spawn, spawnSync } from "node:child_process";
+import { once } from "node:events";
+import { type AddressInfo, createServer } from "node:net";
+import { text as textOf } from "node:stream/consumers";
 import { expect, test } from "vitest";
 import { commands } from "../../scripts/commands/table.ts";
 
@@ -70,4 +73,17 @@ test("bash completes commands, options and choices", () => {
   expect(complete("dstack-cluster", "sta")).toBe("start status");
   expect(complete("dstack-cluster", "start", "--nod")).toBe("--nodes");
   expect(complete("dstack-cluster", "completion", "")).toContain("bash zsh");
+});
+
+test("a command ends when the program that launched it is killed", async () => {
+  const silent = createServer((socket) => socket.resume()).listen(0, "127.0.0.1");
+  await once(silent, "listening");
+  const rpc = `http://127.0.0.1:${(silent.address() as AddressInfo).port}`;
+  const args = ["scripts/dstack-cluster.js", "deploy", "--dry-run", "--rpc", rpc];
+  const launcher = spawn(process.execPath, args);
+  await once(silent, "connection");
+  launcher.kill("SIGKILL");
+  // The command shares this pipe. Left alone, it would complain that the endpoint does not answer.
+  expect(await textOf(launcher.stderr)).toBe("");
+  silent.close();
 });
