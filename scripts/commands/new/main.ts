@@ -1,5 +1,5 @@
 /** Makes a repository for a service from the files in `template/`. */
-import { readdir, readFile, rm, writeFile } from "node:fs/promises";
+import { lstat, readdir, readFile, rm, writeFile } from "node:fs/promises";
 import { basename, join, resolve } from "node:path";
 import { makeFolder } from "../../../node/src/folder.ts";
 import { isServiceName } from "../../../node/src/framework/builder.ts";
@@ -51,8 +51,11 @@ function requireUsableName(name: string): void {
 
 /** A folder that has only git's own counts as empty. */
 async function requireEmpty(folder: string): Promise<void> {
-  const names = await readdir(folder).catch((error: NodeJS.ErrnoException) => {
-    if (error.code === "ENOENT") return [];
+  const names = await readdir(folder).catch(async (error: NodeJS.ErrnoException) => {
+    if (error.code === "ENOENT") {
+      if ((await lstat(folder).catch(() => null)) === null) return [];
+      throw new UsageError(`${folder} is a link that leads nowhere; expected a new folder`);
+    }
     throw new UsageError(`${folder} cannot be used (${reasonOf(error)}); expected a new folder`);
   });
   const other = names.find((name) => name !== ".git");

@@ -35,7 +35,12 @@ export async function packOwnPackage(destination: string): Promise<string> {
       await cp(join(root, path), join(copy, path), { recursive: true });
     }
     await writeFile(join(copy, "package.json"), JSON.stringify(kept, null, 2));
-    await execute("npm", ["pack", "--pack-destination", destination], { cwd: copy });
+    await execute("npm", ["pack", "--pack-destination", destination], { cwd: copy }).catch(
+      (error: NodeJS.ErrnoException) => {
+        if (error.code !== "ENOENT") throw error;
+        throw new Error("npm is not on the PATH; expected it there: it comes with Node.js");
+      },
+    );
   } finally {
     await rm(copy, { recursive: true, force: true });
   }

@@ -1,5 +1,13 @@
 /** What `new` refuses. `test/cluster/package.test.ts` runs what it makes. */
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import {
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
@@ -32,4 +40,12 @@ test("a file, or a folder with something in it, stays as it is", async () => {
   });
   expect(readdirSync(used)).toEqual(["notes"]);
   expect(readFileSync(join(used, "notes"), "utf8")).toBe("mine");
+});
+
+test("a link that leads nowhere is named as such", async () => {
+  symlinkSync(join(folder, "gone"), join(folder, "link"));
+  expect(await runCommand(["new", join(folder, "link")])).toMatchObject({
+    code: 2,
+    complaint: expect.stringContaining("is a link that leads nowhere"),
+  });
 });
