@@ -5,10 +5,11 @@ import { membershipAbi } from "../../node/src/chain/abi/membership.abi.ts";
 import { workloadsAbi } from "../../node/src/chain/abi/workloads.abi.ts";
 import { viewCalls } from "../../node/src/chain/contract/viewCalls.ts";
 import { readWorkloads, workloadsContract } from "../../node/src/chain/contract/workloads.ts";
-import { type Endpoint, rpcEndpoint } from "../../node/src/chain/endpoints/rpc.ts";
+import type { Endpoint } from "../../node/src/chain/endpoints/rpc.ts";
 import { address, dataDirOption, withSigner } from "../lib/arguments.ts";
 import { newCommand, type Result, UsageError } from "../lib/command.ts";
 import { reasonOf } from "../lib/failure.ts";
+import { patientEndpoint } from "../lib/patientEndpoint.ts";
 import { viemAt } from "../lib/viem.ts";
 import { factory } from "../testbed/chain/factory.ts";
 import { workloadsBytecode } from "../testbed/chain/workloads.bytecode.ts";
@@ -75,7 +76,7 @@ export async function main(args: readonly string[]): Promise<Result> {
   const isRpcGiven = parsed.getOptionValueSource("rpc") === "cli";
   const { contract, rpcUrl, isLocal } = placeOf(options, isRpcGiven);
   const user = parsed.processedArgs[0] as string;
-  const rpc = rpcEndpoint(rpcUrl, 0, callTimeoutMs);
+  const rpc = patientEndpoint(rpcUrl, callTimeoutMs);
   const price = 2n * (await viemAt(rpc).getGasPrice());
   const owner = await ownerOf(rpc, contract);
   // The chain cannot sign if votes own the local cluster.

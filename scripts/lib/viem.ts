@@ -39,7 +39,9 @@ async function run(rpc: Endpoint, name: keyof Actions, given: never): Promise<un
   let method: string | null = null;
   const request = (args: { readonly method: string; readonly params?: readonly unknown[] }) => {
     method = args.method;
-    return rpc.call(method, args.params ?? []);
+    const { params = [] } = args;
+    if (!/^eth_send(Raw)?Transaction$/.test(method)) return rpc.call(method, params);
+    return import("./sendOnce.ts").then(({ sendOnce }) => sendOnce(rpc, params[0] as never));
   };
   // viem tries these two on the chance that an endpoint has them. Without them, all endpoints are asked the same.
   const methods = { exclude: ["eth_fillTransaction", "wallet_sendTransaction"] };

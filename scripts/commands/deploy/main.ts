@@ -2,10 +2,12 @@
 import { existsSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
-import { type Endpoint, rpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { makeFolder } from "../../../node/src/folder.ts";
 import { lockDirectory } from "../../../node/src/storage/lock.ts";
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
+import { reasonOf } from "../../lib/failure.ts";
+import { patientEndpoint } from "../../lib/patientEndpoint.ts";
 import { complain, say } from "../../lib/terminal.ts";
 import { viemAt } from "../../lib/viem.ts";
 import { type ClusterValues, secretsIn } from "../release/appCompose.ts";
@@ -53,7 +55,7 @@ async function deployAlone(options: DeployOptions): Promise<Result> {
 
 async function deploy(options: DeployOptions): Promise<Result> {
   const { dir, dryRun, rpc: rpcUrl, prune, despiteSilence } = options;
-  const rpc = rpcEndpoint(rpcUrl, 0, callTimeoutMs);
+  const rpc = patientEndpoint(rpcUrl, callTimeoutMs);
   const gasPrice = await viemAt(rpc).getGasPrice();
   // Twice today's price, so that a rising one holds nothing up.
   const price = 2n * gasPrice;
@@ -122,8 +124,14 @@ async function deploy(options: DeployOptions): Promise<Result> {
   const isThere = isDeployed || signer !== null;
   // It is created once: even if an endpoint does not show it one day, it must not be created again.
   if (isThere) await writeDeployment(dir, { ...deployment, creation: undefined });
-  const isFinal = !waits || (await becomesFinal(rpc, app, viewBefore));
-  const { membership } = await readChain(rpc, wanted, { isDeployed: isThere, owner });
+  const afterSending = (error: unknown): never => {
+    const done = `${own.length} transactions for ${contract} are mined, and then: ${reasonOf(error)}`;
+    throw new Error(`${done}; the same command goes on, and sends nothing twice`, { cause: error });
+  };
+  const isFinal = !waits || (await becomesFinal(rpc, app, viewBefore).catch(afterSending));
+  const { membership } = await readChain(rpc, wanted, { isDeployed: isThere, owner }).catch(
+    afterSending,
+  );
   const after = { ...voter, dir, deployment, unknown, membership };
   return {
     exitCode: left.length === 0 && isFinal ? ending : exitCodes.notDone,
@@ -132,12 +140,15 @@ async function deploy(options: DeployOptions): Promise<Result> {
   };
 }
 
-/** Waits for what this run has changed, and for earlier changes if the endpoint shows that they are not final. */
+/** Waits for what this run has changed, and for earlier changes unless the endpoint shows that they are final. */
 async function becomesFinal(rpc: Endpoint, app: App, viewBefore: string | null): Promise<boolean> {
   const view = await kmsViewOf(rpc, app, "latest");
-  const isSettled =
-    view === viewBefore && view === (await kmsViewOf(rpc, app, "finalized").catch(() => view));
-  if (isSettled) return true;
+  if (view === viewBefore) {
+    const final = await kmsViewOf(rpc, app, "finalized").catch((error: unknown) => {
+      say(`${rpc.name} cannot tell whether earlier changes are final: ${reasonOf(error)}`);
+    });
+    if (final === view) return true;
+  }
   say("All is sent. Ctrl-C does no harm now, and --no-wait skips what follows.");
   const problem = await awaitFinality(rpc, app, { tell: say });
   if (problem !== null) complain(`error: ${problem}; \`doctor --wait\` waits on`);

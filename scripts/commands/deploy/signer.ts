@@ -3,11 +3,14 @@
  * and asks for passwords itself, so no key and no password ever passes through here. It never talks to the chain.
  */
 import { spawn } from "node:child_process";
+import { statSync } from "node:fs";
+import { readFile } from "node:fs/promises";
 import { text } from "node:stream/consumers";
 import type { Account, Hex, TransactionSerializable, TypedDataDefinition } from "viem";
-import { type Endpoint, rpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { UsageError } from "../../lib/command.ts";
 import { fetchedFoundryProgram } from "../../lib/foundry.ts";
+import { patientEndpoint } from "../../lib/patientEndpoint.ts";
 import { receiptOf, viemAt } from "../../lib/viem.ts";
 import type { Address } from "./deployment.ts";
 import type { Step } from "./plan.ts";
@@ -116,7 +119,7 @@ export async function openTextSigner(
     return { address, sign: (message) => account.signMessage({ message }) };
   }
   if (rpcUrl === null) throw new UsageError("--unlocked: expected --rpc as well");
-  const viem = viemAt(rpcEndpoint(rpcUrl, 0, signMsMax));
+  const viem = viemAt(patientEndpoint(rpcUrl, signMsMax));
   return { address, sign: (message) => viem.signMessage({ account, message }) };
 }
 
@@ -139,11 +142,26 @@ async function openAccount(options: SignerOptions): Promise<Account | null> {
   const signed = async (command: readonly string[], what: readonly string[]) =>
     (await cast([...command, ...wallet, ...what])) as Hex;
   return toAccount({
-    address: (await cast(["wallet", "address", ...wallet])) as Address,
+    address: (await cast(["wallet", "address", ...wallet]).catch((error: Error) =>
+      explain(error, options),
+    )) as Address,
     signMessage: ({ message }) => signed(["wallet", "sign"], [String(message)]),
     signTypedData: (data) => signed(["wallet", "sign"], ["--data", JSON.stringify(data)]),
     signTransaction: (transaction) => signed(["mktx"], transactionArguments(transaction)),
   });
+}
+
+/** `cast` takes a byte-order mark for a part of the password, and cannot read UTF-16. */
+async function explain(error: Error, { passwordFile }: SignerOptions): Promise<never> {
+  // A pipe has been read already, and would never end.
+  const isFile =
+    passwordFile !== undefined && statSync(passwordFile, { throwIfNoEntry: false })?.isFile();
+  if (!isFile) throw error;
+  const start = (await readFile(passwordFile)).toString("hex", 0, 2);
+  if (!/^(efbb|fffe|feff|00..|..00)$/.test(start)) throw error;
+  throw new UsageError(
+    `--password-file ${passwordFile}: it has a byte-order mark or is UTF-16; expected UTF-8 without the mark`,
+  );
 }
 
 /** Names every field: `cast` would ask a chain for those that are missing. */

@@ -1,9 +1,9 @@
 /** The cluster that a command is about: the one on this machine, if no other is named. */
 import { createClient } from "../../../node/client/index.ts";
-import { rpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import type { deployments } from "../../../node/src/services/deployments/index.ts";
 import type { Env } from "../../../node/src/services/sealedEnv.ts";
 import { UsageError } from "../../lib/command.ts";
+import { patientEndpoint } from "../../lib/patientEndpoint.ts";
 import { recordOfRunning } from "../../testbed/cluster/control/client.ts";
 import { layoutOf } from "../../testbed/cluster/layout.ts";
 import { rpcUrlOf } from "../../testbed/cluster/node.ts";
@@ -45,7 +45,7 @@ export function openCluster({ url, token, ...where }: Where) {
       const domain = await domainAt(members, contract);
       const whose = { ...domain, service: "deployments", owner } as const;
       const key = JSON.parse(await text("/api/v1/deployments/env-key")) as Key;
-      return sealFor(key, rpcEndpoint(rpc, 0, callMsMax), env, whose);
+      return sealFor(key, patientEndpoint(rpc, callMsMax), env, whose);
     },
   };
 }

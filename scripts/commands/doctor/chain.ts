@@ -3,6 +3,7 @@ import { readBlock, readNewestBlock } from "../../../node/src/chain/contract/con
 import { answerAs, type Endpoint, hexNumber } from "../../../node/src/chain/endpoints/rpc.ts";
 import type { Block } from "../../../node/src/runtime/ports.ts";
 import { reasonOf } from "../../lib/failure.ts";
+import { patient } from "../../lib/patientEndpoint.ts";
 import { type Diagnosis, doubtful, ill, well } from "./diagnosis.ts";
 
 /** Calls that a node may make within a second or two, when it loses its leader. */
@@ -19,12 +20,13 @@ type EndpointView = {
   readonly newest: Block;
 };
 
-/** @param quorum how many must agree */
+/** @param quorum how many must agree @param patienceMs how long a rate limit is waited out */
 export async function lookAtChain(
   endpoints: readonly Endpoint[],
   quorum: number,
+  patienceMs: number,
 ): Promise<readonly Diagnosis[]> {
-  const looks = await Promise.all(endpoints.map(lookAtEndpoint));
+  const looks = await Promise.all(endpoints.map((one) => lookAtEndpoint(one, patienceMs)));
   const seen = looks.flatMap(({ seen: one }) => (one === null ? [] : [one]));
   const [diagnosis, agreeing] = await agreement(seen, quorum);
   const newest = agreeing.map((one) => one.newest.timestampMs);
@@ -36,8 +38,10 @@ export async function lookAtChain(
 }
 
 async function lookAtEndpoint(
-  endpoint: Endpoint,
+  bare: Endpoint,
+  patienceMs: number,
 ): Promise<{ readonly seen: EndpointView | null; readonly diagnosis: Diagnosis }> {
+  const endpoint = patient(bare, patienceMs);
   const { name } = endpoint;
   try {
     const startedMs = performance.now();
@@ -45,7 +49,7 @@ async function lookAtEndpoint(
     const ms = Math.round(performance.now() - startedMs);
     const newest = await readNewestBlock(endpoint);
     const seen = { endpoint, chainId, newest };
-    const refused = await refusedOf(endpoint);
+    const refused = await refusedOf(bare);
     const found = `chain ${BigInt(chainId)}, block ${newest.number}, ${ms} ms`;
     if (refused !== null) {
       const remedy = "take a plan with a higher rate, or another endpoint";

@@ -12,7 +12,8 @@ export async function lookAtFinality(rpc: Endpoint, app: App): Promise<readonly 
     const lag = leftText(lagSeconds);
     if (state === "final") return [well(check, `all changes are final; a new one takes ${lag}`)];
     if (state === "unknown") {
-      return [well(check, `changes are final after ${lag}; ${rpc.name} cannot tell if all are`)];
+      const found = `changes are final after ${lag}; ${rpc.name} cannot tell if all are`;
+      return [doubtful(check, found, "allow that long after each change, as `doctor --wait` does")];
     }
     const found = `a change is not final yet, so Phala Cloud's KMS ignores it for up to ${lag}`;
     return [doubtful(check, found, "start no CVM there until then: `doctor --wait` waits for it")];

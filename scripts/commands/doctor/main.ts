@@ -5,6 +5,7 @@ import { type Endpoint, rpcEndpoint } from "../../../node/src/chain/endpoints/rp
 import { readDatabase, withPassword } from "../../../node/src/config/values.ts";
 import { exitCodes, type Result } from "../../lib/command.ts";
 import { reasonOf } from "../../lib/failure.ts";
+import { patient } from "../../lib/patientEndpoint.ts";
 import { complain } from "../../lib/terminal.ts";
 import type { Layout } from "../../testbed/cluster/layout.ts";
 import { type Address, type Bytes32, fileNames } from "../deploy/deployment.ts";
@@ -59,7 +60,7 @@ async function examine(
   const contract = config.contractAddress as Address;
   const endpoints = rpcUrls.map((url, at) => rpcEndpoint(url, at, timeoutMs));
   const composeHash = deployment === null ? null : await composeHashIn(dir);
-  const rpc = await firstThatAnswers(endpoints);
+  const rpc = patient(await firstThatAnswers(endpoints), timeoutMs);
   const isInCvm = deployment === null;
   const app = deployment && appOf(deployment, contract, composeHash === null ? [] : [composeHash]);
   const needsFinality = wait || (!isInCvm && hasPhalaKms(deployment.chainId));
@@ -68,7 +69,7 @@ async function examine(
     if (problem !== null) complain(`warning: ${problem}`);
   }
   const looks = [
-    lookAtChain(endpoints, rpcQuorum),
+    lookAtChain(endpoints, rpcQuorum, timeoutMs),
     orIll(
       lookAtContract(rpc, contract, composeHash, deployment),
       "contract",

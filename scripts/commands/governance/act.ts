@@ -1,6 +1,7 @@
 /** Takes part in votes. The ways to sign are those of `deploy`. */
-import { type Endpoint, rpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
+import { patientEndpoint } from "../../lib/patientEndpoint.ts";
 import { viemAt } from "../../lib/viem.ts";
 import { developer } from "../../testbed/chain/deploymentBook.ts";
 import { findDevelopmentGovernance, governanceParts } from "../../testbed/chain/governance.ts";
@@ -64,7 +65,11 @@ export async function act(
   if (id === undefined || result.text !== undefined) return result;
   const isDone = result.exitCode === exitCodes.done;
   const again = optionsText(where, { ...signing, governance: address });
-  return { ...result, text: await nextText({ kind: act.kind, id, isDone, again }, at) };
+  const text = await nextText({ kind: act.kind, id, isDone, again }, at).catch(
+    (error: Error) =>
+      `It is sent. The proposal's id is ${id}; its state is not known: ${error.message}`,
+  );
+  return { ...result, text };
 }
 
 /** @throws UsageError, ChangeError if it is not clear which governance is meant */
@@ -73,7 +78,7 @@ export async function placeOf({ rpc: url, dataDir }: Place, governance: string |
     throw new UsageError("expected --governance beside --rpc: whose votes");
   }
   const local = () => recordOfRunning(layoutOf(dataDir));
-  const rpc = rpcEndpoint(url ?? rpcUrlOf(local().basePort), 0, callMsMax);
+  const rpc = patientEndpoint(url ?? rpcUrlOf(local().basePort), callMsMax);
   if (governance !== undefined) return { rpc, address: governance };
   const { deployment } = local();
   if (deployment === null) throw new UsageError("the local cluster has no contracts yet");

@@ -1,11 +1,12 @@
 /** Has a cluster's members follow the contracts by which its token's holders govern, and waits until they do. */
 import { isDeepStrictEqual } from "node:util";
 import { createClient, RefusedError, type ServiceClient } from "../../../node/client/index.ts";
-import { type Endpoint, rpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { eventsByTopic } from "../../../node/src/services/events/abi.ts";
 import type { events } from "../../../node/src/services/events/index.ts";
 import type { Domain } from "../../../node/src/services/typedCall.ts";
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
+import { patientEndpoint } from "../../lib/patientEndpoint.ts";
 import { mention } from "../../lib/terminal.ts";
 import { viemAt } from "../../lib/viem.ts";
 import { becomes } from "../../lib/wait.ts";
@@ -38,7 +39,7 @@ export async function follow(
   const members = where.cluster ?? localMembers(dataDir);
   const cluster = await domainAt(members, contract);
   const rpcUrl = where.rpc ?? rpcUrlOf(recordOfRunning(layoutOf(dataDir)).basePort);
-  const rpc = rpcEndpoint(rpcUrl, 0, callMsMax);
+  const rpc = patientEndpoint(rpcUrl, callMsMax);
   await requireChainOf(cluster, rpc);
   const governance = chosen ?? (await findDevelopmentGovernance(rpc, cluster.contract));
   const parts = await governanceParts(rpc, governance);

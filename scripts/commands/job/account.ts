@@ -69,6 +69,11 @@ export async function endow(account: Pick<Account, "address">, rpc: Endpoint): P
   const [rich] = await viem.getAddresses().catch(() => []);
   if (rich === undefined) return false;
   const gift = { account: rich, chain: null, to: address, value: trialWei };
-  await minedOf(rpc, "fill the account up", await viem.sendTransaction(gift));
+  try {
+    await minedOf(rpc, "fill the account up", await viem.sendTransaction(gift));
+  } catch (error) {
+    // Only the answer may have been lost.
+    if ((await viem.getBalance({ address })) === 0n) throw error;
+  }
   return true;
 }

@@ -4,17 +4,24 @@ import { say } from "../../lib/terminal.ts";
 import { callOff } from "./cancel.ts";
 import { parseJobOptions, type Task } from "./cli.ts";
 import { finish } from "./finish.ts";
-import { openJobs } from "./open.ts";
+import { openJobs, openToLook } from "./open.ts";
 import { type Parts, post } from "./post.ts";
 import { createReputationBook } from "./reputation.ts";
 import { look, textOf } from "./show.ts";
 
 export async function main(args: readonly string[]): Promise<Result> {
   const { task, ...where } = parseJobOptions(args);
+  if (task.kind === "show") {
+    const looked = await look(await openToLook(where), task);
+    return { exitCode: exitCodes.done, document: looked, text: textOf(looked) };
+  }
   return { exitCode: exitCodes.done, ...(await carryOut(await openJobs(where), task)) };
 }
 
-async function carryOut(parts: Parts, task: Task): Promise<Pick<Result, "document" | "text">> {
+async function carryOut(
+  parts: Parts,
+  task: Exclude<Task, { readonly kind: "show" }>,
+): Promise<Pick<Result, "document" | "text">> {
   const { market } = parts;
   switch (task.kind) {
     case "post": {
@@ -23,10 +30,6 @@ async function carryOut(parts: Parts, task: Task): Promise<Pick<Result, "documen
         `${posted.id} waits for a worker. Once its result is there, you can look at it for ${task.wanted.review} h: ` +
         "after that, silence pays.";
       return { document: posted, text };
-    }
-    case "show": {
-      const looked = await look(parts, task);
-      return { document: looked, text: textOf(looked) };
     }
     case "confirm": {
       const { id, quality } = task;

@@ -1,7 +1,7 @@
 /** The market, the chain and the account that a command works with: the local cluster's, if no other is named. */
 import { RefusedError } from "../../../node/client/errors.ts";
-import { rpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { keyIn } from "../../lib/key.ts";
+import { patientEndpoint } from "../../lib/patientEndpoint.ts";
 import { say } from "../../lib/terminal.ts";
 import { findJobAddresses } from "../../testbed/chain/jobBook.ts";
 import { versionOf } from "../../testbed/chain/version.ts";
@@ -30,10 +30,11 @@ export function localMembers(dataDir: string): readonly string[] {
   return record.nodes.map(({ number }) => nodeUrl(record, number));
 }
 
-export async function openJobs({ dataDir, key, ...where }: Where) {
+/** Asks the chain nothing, so it works while that is down. */
+export async function openToLook({ dataDir, key, ...where }: Where) {
   const local = () => recordOfRunning(layoutOf(dataDir));
   const members = where.cluster ?? localMembers(dataDir);
-  const rpc = rpcEndpoint(where.rpc ?? rpcUrlOf(local().basePort), 0, callMsMax);
+  const rpc = patientEndpoint(where.rpc ?? rpcUrlOf(local().basePort), callMsMax);
   const privateKey = await keyIn(key);
   const market = await openMarket({
     members,
@@ -41,12 +42,17 @@ export async function openJobs({ dataDir, key, ...where }: Where) {
     token: where.token,
     contract: where.contract ?? null,
   });
+  return { market, rpc, privateKey, content: contentOf(market) };
+}
+
+export async function openJobs(where: Where) {
+  const { market, rpc, privateKey, content } = await openToLook(where);
   const account = accountOf(privateKey, rpc);
   if (await endow(account, rpc)) say(`a development chain: ${account.address} got 10 ether`);
   const book =
     (await bookFollowedBy(market)) ?? (await findJobAddresses(rpc, market.contract)).jobBook;
   await versionOf(rpc, book, "JobBook");
-  return { market, account, rpc, book, content: contentOf(market) };
+  return { market, account, rpc, book, content };
 }
 
 /** The contract that holds the rewards of jobs; null: members follow none yet, or do not tell this caller. */

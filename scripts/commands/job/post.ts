@@ -49,8 +49,8 @@ export type Posted = {
   readonly inputs: readonly string[];
   /** Counted from the result on. If the creator says nothing by then, the job is paid. */
   readonly reviewSeconds: number;
-  /** The share of the reward that its worker does not get. */
-  readonly feePercent: number;
+  /** The share of the reward that its worker does not get; null: the chain did not say. */
+  readonly feePercent: number | null;
 };
 
 /** @param say is told of each step @throws Error; before anything is paid if the job itself is at fault */
@@ -75,9 +75,9 @@ export async function post(
     inputCid: inputs[0] ?? "",
   };
   const id = await fund(account, book, funding, await feeLimitOf(parts.rpc, book));
-  const feePercent = await feeOf(parts.rpc, book, id);
-  const less =
-    feePercent === 0 ? "" : `; of the reward, ${feePercent} % are a fee that votes have set`;
+  // The job is paid for: nothing may fail before that is said.
+  const feePercent = await feeOf(parts.rpc, book, id).catch(() => null);
+  const less = feePercent ? `; of the reward, ${feePercent} % are a fee that votes have set` : "";
   say(`${id}: funded by ${account.address}${less}`);
   try {
     await untilKnown(market, id);

@@ -16,6 +16,8 @@ export type Shown = {
   readonly id: string;
   readonly status: string;
   readonly creator: string;
+  /** null: its description has not reached the cluster. */
+  readonly kind?: string | null;
   /** The worker that has the job, or had it last. */
   readonly worker: string | null;
   /** In percent. */
@@ -95,11 +97,14 @@ export function textOf(job: Looked): string {
   return [id, ...columns(known), ...printed].join("\n");
 }
 
-function nextOf({ id, status, endsAt, chain, lastError, failedBy = [] }: Shown): string {
+function nextOf({ id, kind, status, endsAt, chain, lastError, failedBy = [] }: Shown): string {
   // A creator can name a deadline that no calendar has.
   const until = endsAt > 8.64e12 ? "for ever" : `until ${new Date(endsAt * 1_000).toISOString()}`;
   switch (status) {
     case "open": {
+      if (kind === null) {
+        return `it has no description yet, so no worker can begin; "job cancel ${id}" calls it off`;
+      }
       const out = failedBy.filter((worker) => worker !== mayRetake({ failedBy, lastError }));
       const other = out.length === 0 ? "" : ` other than ${out.join(", ")}`;
       return `it waits for a worker${other}, and can be handed in ${until}`;

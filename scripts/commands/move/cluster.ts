@@ -4,10 +4,11 @@ import { membershipAbi } from "../../../node/src/chain/abi/membership.abi.ts";
 import { contractVersion } from "../../../node/src/chain/contract/version.ts";
 import { viewCalls } from "../../../node/src/chain/contract/viewCalls.ts";
 import { readWorkloads, workloadsContract } from "../../../node/src/chain/contract/workloads.ts";
-import { type Endpoint, rpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import type { WorkloadRole } from "../../../node/src/runtime/ports.ts";
 import { UsageError } from "../../lib/command.ts";
 import { reasonOf } from "../../lib/failure.ts";
+import { patientEndpoint } from "../../lib/patientEndpoint.ts";
 import { viemAt } from "../../lib/viem.ts";
 import { type Etcd, openEtcd } from "../store/etcd.ts";
 import type { Place } from "./cli.ts";
@@ -53,7 +54,7 @@ export async function openCluster(place: Place, side: "from" | "to"): Promise<Cl
     throw new UsageError(`--${side} ${url} names no contract: expected a member that serves`);
   }
   const contract = named.toLowerCase() as Address;
-  const rpc = rpcEndpoint(rpcUrl, 0, callMsMax);
+  const rpc = patientEndpoint(rpcUrl, callMsMax);
   const { getChainId, getCode, readContract } = viemAt(rpc);
   if ((await getChainId()) !== chainId || (await getCode({ address: contract })) === undefined) {
     const option = side === "to" ? "--to-rpc" : "--rpc";

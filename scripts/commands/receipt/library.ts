@@ -4,8 +4,9 @@
  *
  * Safety assumes: the RPC endpoint tells the truth about the contract's roster. No node is believed.
  */
-import { rpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+
 import type { Proof } from "../../../node/src/runtime/proofs/proof.ts";
+import { patientEndpoint } from "../../lib/patientEndpoint.ts";
 import type { StepTaken } from "./certificate.ts";
 import { verifyProof as judgeProof } from "./proof.ts";
 import { contentOf, type EntryContent } from "./report.ts";
@@ -35,7 +36,7 @@ export function rosterOf(cluster: {
   readonly rpc: string;
   readonly contract: string;
 }): Promise<Roster> {
-  return readRoster(rpcEndpoint(cluster.rpc, 0, callTimeoutMs), cluster.contract);
+  return readRoster(patientEndpoint(cluster.rpc, callTimeoutMs), cluster.contract);
 }
 
 /** @param text as the client's `receipt` returns it */

@@ -1,11 +1,12 @@
 /** Checks a receipt: reads it and the roster, takes the steps, prints what came of them. */
 
 import { buffer } from "node:stream/consumers";
-import { type Endpoint, rpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { textOf } from "../../../node/src/textFile.ts";
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
 import { reasonOf } from "../../lib/failure.ts";
 import { readGivenText } from "../../lib/givenFile.ts";
+import { patientEndpoint } from "../../lib/patientEndpoint.ts";
 import { recordOfRunning } from "../../testbed/cluster/control/client.ts";
 import { layoutOf } from "../../testbed/cluster/layout.ts";
 import { rpcUrlOf } from "../../testbed/cluster/node.ts";
@@ -43,7 +44,7 @@ async function rosterFor(options: ReceiptOptions): Promise<SavedRoster> {
 }
 
 function endpointFor(options: ReceiptOptions): Endpoint {
-  return rpcEndpoint(options.rpc ?? runningChain(options), 0, callTimeoutMs);
+  return patientEndpoint(options.rpc ?? runningChain(options), callTimeoutMs);
 }
 
 /** @throws UsageError if no cluster was ever started there */

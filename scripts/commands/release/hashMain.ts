@@ -1,10 +1,10 @@
 /** Prints a compose hash, and has the contract allow it or stop allowing it. */
 import { readFile } from "node:fs/promises";
 import { buffer } from "node:stream/consumers";
-import { rpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { columns } from "../../lib/columns.ts";
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
 import { reasonOf } from "../../lib/failure.ts";
+import { patientEndpoint } from "../../lib/patientEndpoint.ts";
 import { complain } from "../../lib/terminal.ts";
 import { changeApproval, type Outcome, type OwnerCall, ownerCall } from "./approval.ts";
 import { AppComposeError, composeHashOf, openEndsOf } from "./composeHash.ts";
@@ -48,7 +48,7 @@ async function change(
   const wanted = add ? "add" : "remove";
   const call = ownerCall(contract, wanted, composeHash);
   if (rpc === undefined) return { call, outcome: null };
-  const endpoint = rpcEndpoint(rpc, 0, callTimeoutMs);
+  const endpoint = patientEndpoint(rpc, callTimeoutMs);
   const request = { rpc: endpoint, contract, change: wanted, composeHash } as const;
   return { call, outcome: await changeApproval({ ...request, timeoutMs: minedWithinMs }) };
 }

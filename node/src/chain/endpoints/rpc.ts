@@ -87,11 +87,13 @@ export function rpcEndpoint(url: string, position: number, callTimeoutMs: number
     const body = JSON.stringify({ jsonrpc: "2.0", id: 1, method, params });
     const timeoutMs = takeItem === undefined ? callTimeoutMs : piecesTimeout * callTimeoutMs;
     const signal = AbortSignal.timeout(timeoutMs);
-    const answer = await exchange(body, signal, takeItem).catch((error: Error) => {
-      const reason = signal.aborted ? `no answer in ${timeoutMs} ms` : error.message;
-      const cause = signal.aborted ? new TooMuch(reason) : error;
-      throw unreachable(`${name}, ${method}: ${reason}`, { cause });
-    });
+    const answer = await exchange(body, signal, isRepeatable(method, params), takeItem).catch(
+      (error: Error) => {
+        const reason = signal.aborted ? `no answer in ${timeoutMs} ms` : error.message;
+        const cause = signal.aborted ? new TooMuch(reason) : error;
+        throw unreachable(`${name}, ${method}: ${reason}`, { cause });
+      },
+    );
     const { status } = answer;
     const read = answerSchema.safeParse(parseJson(answer.text));
     if (!read.success) {
@@ -107,6 +109,7 @@ export function rpcEndpoint(url: string, position: number, callTimeoutMs: number
   async function exchange(
     body: string,
     signal: AbortSignal,
+    mayRepeat: boolean,
     takeItem?: TakeItem,
   ): Promise<HttpAnswer> {
     const headers = {
@@ -118,10 +121,10 @@ export function rpcEndpoint(url: string, position: number, callTimeoutMs: number
     const answer = await answerTo(outgoing).catch((error: NodeJS.ErrnoException) => {
       // The endpoint closed an idle connection just as it was used again. This is no failure, so try once more.
       const idleClosed = outgoing.reusedSocket && error.code === "ECONNRESET";
-      if (idleClosed && !signal.aborted) return null;
+      if (idleClosed && mayRepeat && !signal.aborted) return null;
       throw error;
     });
-    if (answer === null) return await exchange(body, signal, takeItem);
+    if (answer === null) return await exchange(body, signal, mayRepeat, takeItem);
     const text =
       takeItem === undefined
         ? await readText(answer)
@@ -130,6 +133,11 @@ export function rpcEndpoint(url: string, position: number, callTimeoutMs: number
   }
 
   return { name, call };
+}
+
+/** A closed connection may have lost only the answer. Without a nonce, the chain would sign a second transaction. */
+function isRepeatable(method: string, [first]: readonly unknown[]): boolean {
+  return method !== "eth_sendTransaction" || Object(first).nonce !== undefined;
 }
 
 /** Shorter parts of a path are words, such as a version or a network. */

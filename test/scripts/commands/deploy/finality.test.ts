@@ -84,7 +84,10 @@ test("an endpoint without old states is waited on by its blocks, and a wait has 
       return await rpc.call(method, params);
     },
   };
-  expect((await verdict(forgetful))?.found).toContain("rpc 1 cannot tell");
+  expect(await verdict(forgetful)).toMatchObject({
+    result: "doubtful",
+    found: expect.stringContaining("rpc 1 cannot tell"),
+  });
   const impatient = { tell: () => undefined, timeoutMs: 0 };
   expect(await awaitFinality(forgetful, app, impatient)).toMatch(/not final: the final block is/);
   const waiting = Promise.withResolvers<string>();

@@ -1,5 +1,6 @@
 /** `cast` signs here like for a person, on a development chain that holds the account. */
 import { spawn } from "node:child_process";
+import { writeFile } from "node:fs/promises";
 import { text } from "node:stream/consumers";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { rpcEndpoint } from "../../../../node/src/chain/endpoints/rpc.ts";
@@ -92,6 +93,13 @@ test("without a terminal to ask for a password, the option for it is named", asy
     stdio: ["ignore", "pipe", "pipe"],
   });
   expect(await text(child.stderr)).toMatch(/no terminal to ask .*: expected --password-file\n$/);
+});
+
+test("a password file with a byte-order mark is named as the fault", async () => {
+  const { options } = await importKeystore(await temporaryDir());
+  const [, keystore = "", , passwordFile = ""] = options;
+  await writeFile(passwordFile, "\ufeffsecret", "utf16le");
+  await expect(signerAt(gwei, { keystore, passwordFile })).rejects.toThrow("byte-order mark");
 });
 
 test("a keystore signs typed data as the chain does for the same account", async () => {

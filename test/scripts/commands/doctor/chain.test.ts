@@ -35,7 +35,7 @@ function endpoint(name: string, habits: Habits = {}): Endpoint {
 }
 
 const look = async (endpoints: readonly Endpoint[]) =>
-  (await lookAtChain(endpoints, 2)).map(({ check, result, found }) => [result, check, found]);
+  (await lookAtChain(endpoints, 2, 0)).map(({ check, result, found }) => [result, check, found]);
 
 test("endpoints that agree are well, also where they forget old states", async () => {
   const [one, , agreement, clock] = await look([endpoint("a", { forgets: true }), endpoint("b")]);

@@ -71,6 +71,12 @@ test("an open job says which workers it no longer waits for", async () => {
   expect(again).toContain("open: it waits for a worker, and can");
 });
 
+test("a job without a description is not said to wait for a worker", async () => {
+  const bare = { ...shown, status: "open", kind: null };
+  const text = textOf(await look(marketWith(bare, null, own), { id: "c1" }));
+  expect(text).toContain('no description yet, so no worker can begin; "job cancel c1"');
+});
+
 test("what is missing of the reward is said to be the fee", async () => {
   const text = textOf(await look(marketWith(shown, null, own, chainWith(150)), { id: "c1" }));
   expect(text).toMatch(/^reward +0\.5, after a fee of 1\.5 % that votes have set$/m);

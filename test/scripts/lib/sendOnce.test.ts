@@ -1,0 +1,76 @@
+/** Transactions whose answer is lost, and endpoints over their limit, in front of a real chain. */
+import { generatePrivateKey } from "viem/accounts";
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { type Endpoint, RpcRefusal, rpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { unreachable } from "../../../node/src/chain/errors.ts";
+import { accountOf, endow } from "../../../scripts/commands/job/account.ts";
+import { patient } from "../../../scripts/lib/patientEndpoint.ts";
+import { sendOnce } from "../../../scripts/lib/sendOnce.ts";
+import { viemAt } from "../../../scripts/lib/viem.ts";
+import { type Anvil, startAnvil } from "../../support/anvil.ts";
+
+let anvil: Anvil;
+let rpc: Endpoint;
+beforeAll(async () => {
+  anvil = await startAnvil();
+  rpc = rpcEndpoint(anvil.url, 0, 30_000);
+});
+afterAll(() => anvil?.stop());
+
+const lost = unreachable("rpc 1: socket hang up");
+const busy = new RpcRefusal(-32_016, "over rate limit", null);
+const newAddress = () => accountOf(generatePrivateKey(), rpc).address as `0x${string}`;
+
+/** The chain takes each transaction, and the caller gets this error. */
+function failingAfterSend(error: Error): Endpoint {
+  return {
+    name: "rpc 1",
+    async call(method, params) {
+      const answer = await rpc.call(method, params);
+      if (!method.startsWith("eth_send")) return answer;
+      while ((await rpc.call("eth_getTransactionReceipt", [answer])) === null);
+      throw error;
+    },
+  };
+}
+
+test.each([
+  lost,
+  new RpcRefusal(-32_003, "transaction already imported", null),
+  new RpcRefusal(-32_003, "nonce too low", null),
+])("a transaction that was taken counts as sent in spite of: $message", async (error) => {
+  const failing = failingAfterSend(error);
+  const account = accountOf(generatePrivateKey(), failing);
+  const to = newAddress();
+  await endow(account, rpc);
+  await account.send("pay", { to, data: "0x", value: 1n });
+
+  const { getAddresses, getTransactionCount, getBalance, sendTransaction } = viemAt(failing);
+  const [unlocked = to] = await getAddresses();
+  const nonce = await getTransactionCount({ address: unlocked });
+  await sendTransaction({ account: unlocked, chain: null, to, value: 2n, nonce });
+  expect(await getBalance({ address: to })).toBe(3n);
+});
+
+test("a transaction that cannot be found is named, and one that is refused stays refused", async () => {
+  const failing = (error: Error): Endpoint => ({
+    name: "rpc 1",
+    call: async (method) => (method.startsWith("eth_send") ? Promise.reject(error) : null),
+  });
+  const nonce = new RpcRefusal(-32_003, "nonce too low", null);
+  await Promise.all([
+    expect(sendOnce(failing(lost), "0x01")).rejects.toThrow(/transaction 0x\w{64} may be mined/),
+    expect(sendOnce(failing(nonce), "0x01")).rejects.toBe(nonce),
+  ]);
+});
+
+test("a rate limit is waited out, and named with a remedy if it lasts", async () => {
+  const limited = (refusals: number): Endpoint => {
+    let calls = 0;
+    return { name: "rpc 1", call: async () => (++calls > refusals ? "0x1" : Promise.reject(busy)) };
+  };
+  expect(await patient(limited(2), 60_000).call("eth_chainId", [])).toBe("0x1");
+  await expect(patient(limited(1), 0).call("eth_chainId", [])).rejects.toThrow(
+    "rpc 1, eth_chainId: it stays over its rate limit (over rate limit); try again later",
+  );
+});
