@@ -266,7 +266,9 @@ test("the governor's own rules are changed by a vote: so its guardian is dismiss
 
 test("a stake's reward is claimed, and the stake withdrawn after its cool-down", async () => {
   const paid = { from: other, to: parts.staking, value: "0xde0b6b3a7640000" };
-  await anvil.rpc("eth_sendTransaction", [paid]);
+  const hash = await anvil.rpc("eth_sendTransaction", [paid]);
+  // anvil answers before it mines, and the days must pass after that.
+  await vi.waitUntil(() => anvil.rpc("eth_getTransactionReceipt", [hash]), 30_000);
   await pass(14 * days);
   expect((await look("show", developer)).document).toMatchObject({ rewardWei: ether });
   expect(await actAs(other, "claim", developer)).toMatchObject({ exitCode: 0 });
