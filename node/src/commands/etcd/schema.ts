@@ -239,7 +239,6 @@ export const permission = message({
   range_end: bytes(3),
 });
 const permissions = (number: number) => parts(number, () => permission);
-export const authDisableRequest = nothing;
 export const authStatusRequest = nothing;
 export const authStatusResponse = message({ ...headed, enabled: bool(2), authRevision: int(3) });
 export const authenticateRequest = message({ name: text(1), password: text(2) });

@@ -1,0 +1,163 @@
+/**
+ * Kubernetes' API server, controller manager and scheduler, with their state in this cluster. It is skipped unless they
+ * are on the PATH: docs/kubernetes.md says where to get them.
+ */
+import { type ChildProcess, spawn, spawnSync } from "node:child_process";
+import { generateKeyPairSync } from "node:crypto";
+import { once } from "node:events";
+import { mkdtempSync, openSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { request } from "node:https";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { text } from "node:stream/consumers";
+import { afterAll, describe, expect, test } from "vitest";
+import { getJson, type Status } from "../../support/clients.ts";
+import { useCluster } from "../../support/cluster.ts";
+
+const programs = ["kube-apiserver", "kube-controller-manager", "kube-scheduler"] as const;
+const isInstalled = programs.every((name) => spawnSync(name, ["--version"]).status === 0);
+const patience = { timeout: 240_000, interval: 250 };
+const token = "of-the-administrator";
+/** Above the ports of nodes, their links and clones, and below the chain's. */
+const apiPortOffset = 450;
+const podCount = 100;
+const configMapCount = 2_500;
+
+describe.runIf(isInstalled)("a Kubernetes control plane", { timeout: 900_000 }, () => {
+  const cluster = useCluster();
+  const running = new Map<string, ChildProcess>();
+  let folder = "";
+  const server = () => `https://127.0.0.1:${Number(new URL(urls()[0] ?? "").port) + apiPortOffset}`;
+  const urls = () => cluster.nodes.map(({ url }) => url);
+
+  afterAll(async () => {
+    for (const name of running.keys()) await kill(name);
+    rmSync(folder, { recursive: true, force: true });
+  });
+
+  function start(name: (typeof programs)[number], ...args: readonly string[]): void {
+    const log = openSync(join(folder, `${name}.log`), "a");
+    running.set(name, spawn(name, args, { cwd: folder, stdio: ["ignore", log, log] }));
+  }
+
+  async function kill(name: string): Promise<void> {
+    const child = running.get(name);
+    running.delete(name);
+    if (child?.kill("SIGKILL")) await once(child, "exit");
+  }
+
+  async function ask(path: string, body?: object): Promise<{ status: number; body: string }> {
+    const asked = request(`${server()}${path}`, {
+      method: body === undefined ? "GET" : "POST",
+      headers: { authorization: `Bearer ${token}`, "content-type": "application/json" },
+      ca: readFileSync(join(folder, "apiserver.crt")),
+    }).end(JSON.stringify(body));
+    const [response] = await once(asked, "response");
+    return { status: response.statusCode, body: await text(response) };
+  }
+
+  async function create(path: string, body: object): Promise<void> {
+    const answer = await ask(path, body);
+    expect(answer.status, answer.body).toBe(201);
+  }
+
+  async function startApiServer(): Promise<void> {
+    const sinceMs = Date.now();
+    start(
+      "kube-apiserver",
+      `--etcd-servers=${urls().join(",")}`,
+      `--secure-port=${new URL(server()).port}`,
+      "--bind-address=127.0.0.1",
+      "--advertise-address=127.0.0.1",
+      "--endpoint-reconciler-type=none",
+      "--cert-dir=.",
+      "--token-auth-file=tokens.csv",
+      "--service-account-key-file=accounts.pem",
+      "--service-account-signing-key-file=accounts.pem",
+      "--service-account-issuer=https://127.0.0.1",
+      "--service-cluster-ip-range=10.0.0.0/24",
+      "--disable-admission-plugins=ServiceAccount,TaintNodesByCondition",
+    );
+    await expect.poll(async () => (await ask("/readyz")).status, patience).toBe(200);
+    console.info(`the API server was ready after ${Date.now() - sinceMs} ms`);
+  }
+
+  test("schedules pods while the store's leader is killed", async () => {
+    folder = mkdtempSync(join(tmpdir(), "dstack-kubernetes-"));
+    writeCredentials(folder, server());
+    await startApiServer();
+    const common = ["--kubeconfig=kubeconfig", "--secure-port=0", "--leader-elect=false"];
+    start("kube-controller-manager", ...common, "--controllers=deployment,replicaset");
+    start("kube-scheduler", ...common);
+    await create("/api/v1/nodes", machine);
+    await create("/apis/apps/v1/namespaces/default/deployments", deployment);
+    const scheduled = async () => {
+      const { body } = await ask("/api/v1/pods?fieldSelector=spec.nodeName=machine");
+      return (JSON.parse(body) as { items: unknown[] }).items.length;
+    };
+    await expect.poll(scheduled, patience).toBeGreaterThan(0);
+
+    const statuses = await Promise.all(urls().map((url) => getJson<Status>(`${url}/status`)));
+    const leader = statuses.findIndex(({ role }) => role === "leader");
+    await cluster.kill(leader, "SIGKILL");
+    const sinceMs = Date.now();
+    await expect.poll(scheduled, patience).toBe(podCount);
+    console.info(`all pods were scheduled ${Date.now() - sinceMs} ms after the kill`);
+    await cluster.restart(leader);
+    await cluster.waitUntilServing(patience.timeout);
+  });
+
+  test("fills its watch cache with 25 MB of one kind of object", async () => {
+    const data = { content: "x".repeat(10_000) };
+    const path = "/api/v1/namespaces/default/configmaps";
+    let created = 0;
+    const createSome = async () => {
+      while (created < configMapCount) {
+        created += 1;
+        await create(path, { metadata: { name: `map-${created}` }, data });
+      }
+    };
+    await Promise.all(Array.from({ length: 8 }, createSome));
+    await kill("kube-apiserver");
+    await startApiServer();
+    // Only the cache answers for this version. It has read all objects in one range request.
+    const cached = async () => {
+      const { body } = await ask(`${path}?resourceVersion=0`);
+      return (JSON.parse(body) as { items?: unknown[] }).items?.length;
+    };
+    await expect.poll(cached, patience).toBe(configMapCount);
+    // A consistent list from the cache needs the progress of watches.
+    expect((await ask(path)).status).toBe(200);
+    const { body: metrics } = await ask("/metrics");
+    expect(metrics).toMatch(/consistent_read_total\{fallback="false".*resource="configmaps"/);
+  });
+});
+
+function writeCredentials(folder: string, server: string): void {
+  const { privateKey } = generateKeyPairSync("rsa", { modulusLength: 2_048 });
+  writeFileSync(join(folder, "accounts.pem"), privateKey.export({ type: "pkcs1", format: "pem" }));
+  writeFileSync(join(folder, "tokens.csv"), `${token},admin,admin,system:masters\n`);
+  const config = {
+    clusters: [{ name: "test", cluster: { server, "certificate-authority": "apiserver.crt" } }],
+    users: [{ name: "test", user: { token } }],
+    contexts: [{ name: "test", context: { cluster: "test", user: "test" } }],
+    "current-context": "test",
+  };
+  writeFileSync(join(folder, "kubeconfig"), JSON.stringify(config));
+}
+
+/** No kubelet runs there: pods are scheduled, and stay pending. */
+const machine = {
+  metadata: { name: "machine" },
+  status: { capacity: { cpu: "64", memory: "256Gi", pods: "1000" } },
+};
+
+const labels = { app: "web" };
+const deployment = {
+  metadata: { name: "web" },
+  spec: {
+    replicas: podCount,
+    selector: { matchLabels: labels },
+    template: { metadata: { labels }, spec: { containers: [{ name: "web", image: "web" }] } },
+  },
+};
