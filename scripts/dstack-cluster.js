@@ -25,7 +25,8 @@ async function runPackage() {
   if (isRecent()) return import(main);
   // Most commands work with older ones, too.
   const { commands } = await import("../dist/scripts/commands/table.js");
-  if (!commands.get(args[0])?.runsNodes || args.includes("--help")) return import(main);
+  const { runsNodes, locksFolder } = commands.get(args[0]) ?? {};
+  if (!(runsNodes || locksFolder?.(args.slice(1))) || args.includes("--help")) return import(main);
   await ownNode().then(
     (node) => handOver(node, pathOf(main)),
     ({ message }) => fail(message),

@@ -40,6 +40,8 @@ export type Row = {
   readonly about: string;
   /** It runs nodes, or jobs: both need what the caller's Node.js may lack. */
   readonly runsNodes?: true;
+  /** Whether it locks a folder with these arguments. That needs SQLite, and so the same Node.js as nodes. */
+  readonly locksFolder?: (args: readonly string[]) => boolean;
   /** A module that defines the command's options and arguments. */
   readonly options: () => Promise<{ readonly command: () => Command }>;
   /** A module that carries it out; `args` are those after the command's name. */

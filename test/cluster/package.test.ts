@@ -85,6 +85,10 @@ test.each(versions)(
     } finally {
       await run(dstackCluster, "stop");
     }
+    const disk = `cluster-${version}/node1`;
+    await run(dstackCluster, "store", "save", `${version}.jsonl`, "--from", disk);
+    const saved = await readFile(join(folder, `${version}.jsonl`), "utf8");
+    expect(saved).toContain(btoa("dstack-cluster/counter"));
   },
   installMs,
 );

@@ -51,7 +51,7 @@ export function overviewOf(
     ...(services === "" ? [] : [`  with the services of ${services}: see ${nodes[0]?.url}/docs`]),
     `  job book ${jobBook}, which asks the receipt verifier ${receiptVerifier}`,
     `  deployment book ${deploymentBook}, governance ${governance}`,
-    `  quotes signed below ${shorter(root)}, with collateral at ${pccs}`,
+    `  simulated quotes: root certificate ${shorter(root)}, collateral at ${pccs}`,
     `  data in ${shorter(layout.dataDir)}, logs in ${shorter(layout.logDir)}`,
     "",
     "Try:",

@@ -160,7 +160,7 @@ const signalOf = {
 function requireLevers(levers: Levers | null): Levers {
   if (levers !== null) return levers;
   throw new ChangeError(
-    "nothing is in the nodes' path that could do that; stop the cluster and start it by " +
+    "this cluster was started without the means for that fault; stop the cluster and start it by " +
       "`npx dstack-cluster start --faults`: its data stay",
   );
 }
