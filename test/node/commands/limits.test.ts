@@ -85,11 +85,9 @@ test("a lease with very many keys goes in lots, and all of its keys with it", as
     const { count: left = "0" } = (await ask("etcdserverpb.KV/Range", all)) as { count?: string };
     return Number(left);
   };
-  await ask("etcdserverpb.Lease/LeaseRevoke", { ID: "7" });
-  const left = await count();
-  expect(left).toBeGreaterThan(0);
-  expect(left).toBeLessThan(100);
-  await ask("etcdserverpb.Lease/LeaseRevoke", { ID: "7" });
+  // The puts took 100 revisions, and the deletions two.
+  const revoked = await ask("etcdserverpb.Lease/LeaseRevoke", { ID: "7" });
+  expect(revoked).toMatchObject({ header: { revision: "103" } });
   expect(await count()).toBe(0);
   await expect(ask("etcdserverpb.Lease/LeaseRevoke", { ID: "7" })).rejects.toThrow("not found");
 });

@@ -177,6 +177,8 @@ export const leaseGrantRequest = message({ TTL: int(1), ID: int64(2) });
 export const leaseGrantResponse = message({ ...headed, ID: int64(2), TTL: int(3), error: text(4) });
 export const leaseRevokeRequest = message({ ID: int64(1) });
 export const leaseRevokeResponse = headerOnly;
+/** Between members: the same, and whether keys of the lease are left. */
+export const revocation = message({ ...headed, more: bool(2) });
 export const leaseKeepAliveRequest = message({ ID: int64(1) });
 export const leaseKeepAliveResponse = message({ ...headed, ID: int64(2), TTL: int(3) });
 export const leaseTimeToLiveRequest = message({ ID: int64(1), keys: bool(2) });

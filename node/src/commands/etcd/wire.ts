@@ -49,6 +49,28 @@ export function* encodeSteps<Value>(schema: Message<Value>, value: Value): Steps
   return writtenSoFar(to);
 }
 
+/** The same as `encode`, in parts that end after an element of a list. Each is encoded when it is taken. */
+export function* encodeParts(
+  schema: Message<unknown>,
+  value: unknown,
+): Generator<Uint8Array, void> {
+  let to = writer();
+  for (const [name, field] of schema.fields) {
+    if (!field.repeated) {
+      writeMessage(to, { ...schema, fields: [[name, field]] }, value);
+      continue;
+    }
+    for (const each of (value as Readonly<Record<string, readonly unknown[]>>)[name] ?? []) {
+      writeField(to, field, each);
+      if (to.length < partBytes) continue;
+      yield writtenSoFar(to);
+      to = writer();
+    }
+  }
+  yield writtenSoFar(to);
+}
+
+const partBytes = 32_768;
 /** Takes about 0.2 ms. */
 const bytesAtOnce = 16_384;
 

@@ -1,12 +1,11 @@
 /**
  * Bounds the memory for large answers: together they fit into `bytesMax`, and others wait until one has left.
  *
- * A client that takes its answer is never cut off, however many ask. A client that takes nothing for a while is cut off
- * if others wait for its room.
+ * A client that takes nothing for a while is cut off if others wait for its room. The kernel's buffers hide megabytes,
+ * so a very slow client looks the same.
  */
 import { EtcdError } from "../../commands/etcd/errors.ts";
-import { create } from "../../commands/etcd/message.ts";
-import { type RangeResponse, rangeResponse } from "../../commands/etcd/schema.ts";
+import type { RangeResponse } from "../../commands/etcd/schema.ts";
 import { type CallSignal, nodeSignalOf } from "./callSignal.ts";
 import type { Call } from "./context.ts";
 
@@ -116,7 +115,7 @@ const answerRoom = createAnswerRoom({
 /** Smaller answers need no room: other limits apply to them. */
 const largeBytes = 1_024 * 1_024;
 /** A longer answer takes no more memory, because it is encoded while it is sent. */
-const encodedBytesMax = 8 * 1_024 * 1_024;
+const encodedBytesMax = 2 * 1_024 * 1_024;
 /** The memory for one key in an answer that is not encoded yet. Its name and value are the store's own. */
 const keyBytes = 100;
 
@@ -143,26 +142,7 @@ function bytesIn(kvs: RangeResponse["kvs"], bytesMax: number): number {
   return bytes;
 }
 
-/** Some 0.5 ms of work to encode. */
-const partBytes = 131_072;
-
-/**
- * Splits a large answer into messages that, encoded one after another, are the whole answer.
- *
- * @returns null if it is small enough to be encoded at once
- */
-export function partsOf(whole: RangeResponse): (() => Iterable<RangeResponse>) | null {
-  const { header, kvs, more, count } = whole;
-  if (bytesIn(kvs, largeBytes) + keyBytes * kvs.length < largeBytes) return null;
-  return function* () {
-    yield create(rangeResponse, { header });
-    let [begin, bytes] = [0, 0];
-    for (const [at, { key, value }] of kvs.entries()) {
-      bytes += key.length + value.length + 3 * keyBytes;
-      if (bytes < partBytes) continue;
-      yield create(rangeResponse, { kvs: kvs.slice(begin, at + 1) });
-      [begin, bytes] = [at + 1, 0];
-    }
-    yield create(rangeResponse, { kvs: kvs.slice(begin), more, count });
-  };
+/** Whether the answer should be encoded while it is sent. */
+export function isLarge({ kvs }: RangeResponse): boolean {
+  return bytesIn(kvs, largeBytes) + keyBytes * kvs.length >= largeBytes;
 }

@@ -21,7 +21,7 @@ export function* fragmentsOf(events: readonly Event[]): Generator<Fragment, void
   yield { events: events.slice(begin), fragment: false };
 }
 
-function sizeOf({ kv, prev_kv }: Event): number {
+export function sizeOf({ kv, prev_kv }: Event): number {
   return [kv, prev_kv].reduce(
     (sum, each) => sum + (each?.key.length ?? 0) + (each?.value.length ?? 0),
     0,

@@ -1,4 +1,6 @@
 /** Sends the answers of gRPC calls: messages, and the final status. */
+import type { Message } from "../../commands/etcd/message.ts";
+import { encodeParts } from "../../commands/etcd/wire.ts";
 import { clientWork } from "../../runtime/lib/clientWork.ts";
 import type { Count } from "../../runtime/ports.ts";
 import type { Steps } from "../../store/steps.ts";
@@ -54,44 +56,61 @@ export function replyOnce(
   finish(stream, succeeded);
 }
 
-/** One message, whose parts are encoded when they are taken. */
-export type InParts = { readonly length: number; readonly parts: Iterator<Uint8Array> };
-
-export type PartsReply = {
-  /** Call this when the client has taken everything that was queued. */
+/** A message that is encoded while it is sent, no faster than the client takes it. */
+export type LongMessage = {
+  /** Call this when the client has taken everything that was queued, or is gone. */
   goOn(): void;
   sentBytes(): number;
+  /** Resolves once the last part is queued, or the client is gone. */
+  readonly sent: Promise<void>;
 };
 
-/** Sends the only answer of a call that succeeded, no faster than the client takes it. */
-export function replyInParts(line: Line, { length, parts }: InParts): PartsReply {
+export function sendLong(line: Line, schema: Message<unknown>, value: unknown): LongMessage {
   const { stream } = line;
-  let [sentBytes, isSending] = [0, false];
+  const parts = encodeParts(schema, value);
+  let sentBytes = 0;
+  let wake = (): void => undefined;
 
-  function* sendWhileTaken(): Steps<void> {
-    for (let isTaken = true; isTaken && !stream.isClosed; ) {
+  /** A message begins with its length, so each part is encoded twice. */
+  function* sendHead(): Steps<void> {
+    let length = 0;
+    for (const part of encodeParts(schema, value)) {
+      if (stream.isClosed) return;
+      length += part.length;
+      // Counts as progress: the client has nothing to take yet.
+      sentBytes += 1;
       yield;
-      const part = parts.next();
-      if (part.done === true) return finish(stream, succeeded);
+    }
+    const messageHead = Buffer.alloc(messageHeadBytes);
+    writeMessageHead(messageHead, 0, length);
+    send(stream, messageHead);
+  }
+
+  /** @returns a promise that resolves when the client takes more; null after the last part */
+  function* sendWhileTaken(): Steps<{ readonly taken: Promise<void> } | null> {
+    for (let part = parts.next(); part.done !== true && !stream.isClosed; part = parts.next()) {
       countSent(line, part.value);
       sentBytes += part.value.length;
-      isTaken = send(stream, part.value);
+      if (!send(stream, part.value)) {
+        const { promise: taken, resolve } = Promise.withResolvers<void>();
+        wake = resolve;
+        return { taken };
+      }
+      yield;
     }
-    isSending = false;
+    return null;
   }
 
-  function goOn(): void {
-    if (isSending) return;
-    isSending = true;
-    void clientWork.runLater(() => clientWork.runSteps(sendWhileTaken()));
+  async function sendAll(): Promise<void> {
+    await clientWork.runSteps(sendHead());
+    for (;;) {
+      const paused = await clientWork.runSteps(sendWhileTaken());
+      if (paused === null) return;
+      await paused.taken;
+    }
   }
 
-  const messageHead = Buffer.alloc(messageHeadBytes);
-  writeMessageHead(messageHead, 0, length);
-  replyHead(stream);
-  send(stream, messageHead);
-  goOn();
-  return { goOn, sentBytes: () => sentBytes };
+  return { goOn: () => wake(), sentBytes: () => sentBytes, sent: sendAll() };
 }
 
 /** Sent before the first message of a call with several answers. */

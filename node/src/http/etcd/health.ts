@@ -72,7 +72,7 @@ export function answerProbe(
   { url = "", method }: IncomingMessage,
   response: ServerResponse,
 ): boolean {
-  const [, probe] = /^\/(livez|readyz)(?:\?|$)/.exec(url) ?? [];
+  const [, probe] = /^\/(livez|readyz)(?:[/?]|$)/.exec(url) ?? [];
   if (probe === undefined || (method !== "GET" && method !== "HEAD")) return false;
   const health = probe === "livez" ? ({ ok: true } as const) : service.health();
   const body = health.ok ? "ok\n" : `not ready: ${health.reason}\n`;

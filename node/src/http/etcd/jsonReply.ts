@@ -45,7 +45,7 @@ const pieceBytes = 131_072;
 const madeAtOnce = 32_768;
 
 /** An answer up to this size has its length in the headers. A longer one is made while it is sent. */
-const madeAheadBytes = 4_194_304;
+const madeAheadBytes = 2_097_152;
 
 export async function answerInPieces(
   { response, taker }: Receiver,
@@ -73,8 +73,26 @@ export async function answerInPieces(
   }
 }
 
+/** Sends one long answer of a streaming call. */
+export async function sendResult(
+  response: ServerResponse,
+  schema: Message<unknown>,
+  value: unknown,
+): Promise<void> {
+  const texts = jsonPieces(schema, value);
+  response.write('{"result":');
+  for (let isOver = false; !isOver; ) {
+    const { pieces, isLast } = await clientWork.runSteps(piecesOf(texts, pieceBytes));
+    if (response.destroyed || response.writableEnded) return;
+    for (const piece of pieces) response.write(piece);
+    if (isLast) response.write("}\n");
+    else if (response.writableNeedDrain) await untilDrained(response);
+    isOver = isLast;
+  }
+}
+
 /** Takes texts until they have about `bytesMax`, or none is left. */
-export function* piecesOf(
+function* piecesOf(
   texts: Iterator<string>,
   bytesMax: number,
 ): Steps<{ readonly pieces: Buffer[]; readonly isLast: boolean }> {

@@ -1,12 +1,21 @@
 /** A gRPC call with several messages: a watch, a lease that is kept alive, a snapshot. */
-import { decode, encodeSteps, encodeView } from "../../commands/etcd/wire.ts";
-import { listen, pause, resume, type Stream } from "../http2/stream.ts";
+import { decode, encodeView } from "../../commands/etcd/wire.ts";
+import { codes } from "../http2/frames.ts";
+import { listen, pause, reset, resume, type Stream } from "../http2/stream.ts";
 import { canceled, countCall } from "./callMetrics.ts";
 import { LazySignal } from "./callSignal.ts";
 import { type Failure, failureOf } from "./context.ts";
 import type { Admitted, GrpcOptions, OpenedCall } from "./grpc.ts";
-import { countReceived, replyEnd, replyHead, sendMessage } from "./grpcReply.ts";
+import {
+  countReceived,
+  type LongMessage,
+  replyEnd,
+  replyHead,
+  sendLong,
+  sendMessage,
+} from "./grpcReply.ts";
 import { createMessageReader } from "./messages.ts";
+import { createOutbox } from "./outbox.ts";
 import { sendBacklog } from "./sendBacklog.ts";
 import { begin, type Streaming } from "./streams.ts";
 
@@ -21,11 +30,13 @@ export function openStreamingCall(
   const countEnd = countCall(options, path);
   const { onClose } = stream;
   let isEnded = false;
+  let long: LongMessage | null = null;
   stream.onClose = () => {
     onClose(stream);
     sendBacklog.release(stream);
     countEnd(canceled);
     signal.abort();
+    long?.goOn();
   };
 
   function end(failure: Failure | null): void {
@@ -39,8 +50,8 @@ export function openStreamingCall(
     end(failureOf(error));
   }
 
-  function send(message: Uint8Array): boolean {
-    const isTaken = sendMessage(line, message);
+  function send(response: unknown): boolean {
+    const isTaken = sendMessage(line, encodeView(streaming.response, response));
     // A client that does not read its answers may ask nothing more: they would pile up without end.
     if (!isTaken) pause(stream);
     return isTaken;
@@ -50,12 +61,24 @@ export function openStreamingCall(
     const { address } = stream.wire;
     replyHead(stream);
     const call = { service, signal, caller, token, address };
-    const conversation = begin(streaming, call, {
-      send: (response) => send(encodeView(streaming.response, response)),
-      *prepare(response) {
-        const message = yield* encodeSteps(streaming.response, response);
-        return () => send(message);
+    const outbox = createOutbox({
+      address,
+      cut: () => reset(stream, codes.internal),
+      send,
+      sendLong(response) {
+        pause(stream);
+        long = sendLong(line, streaming.response, response);
+        return long.sent.then(() => {
+          long = null;
+        });
       },
+      drained() {
+        resume(stream);
+        conversation?.drained();
+      },
+    });
+    const conversation = begin(streaming, call, {
+      ...outbox,
       end: (error) => (error === undefined ? end(null) : fail(error)),
     });
     if (conversation === null) return;
@@ -72,8 +95,8 @@ export function openStreamingCall(
       end: conversation.finished,
       drain() {
         sendBacklog.release(stream);
-        resume(stream);
-        conversation.drained();
+        long?.goOn();
+        outbox.drained();
       },
     });
   }

@@ -4,7 +4,6 @@ import { snapshotRequest, snapshotResponse } from "../../commands/etcd/maintenan
 import type { Message } from "../../commands/etcd/message.ts";
 import { leaderRequest, leaderResponse } from "../../commands/etcd/queueSchema.ts";
 import * as schema from "../../commands/etcd/schema.ts";
-import type { Steps } from "../../store/steps.ts";
 import type { Call } from "./context.ts";
 import { healthRequest, healthResponse, watchHealth } from "./health.ts";
 import { keepAlive } from "./keepAlive.ts";
@@ -16,8 +15,12 @@ import { watch } from "./watch.ts";
 export type Answers<Response> = {
   /** @returns false once the client lags; then wait for `drained` */
   send(response: Response): boolean;
-  /** Encodes a long answer in steps. @returns a function that sends it, like `send` */
-  prepare?(response: Response): Steps<() => boolean>;
+  /**
+   * For an answer that is encoded while it is sent. The client lags until `drained`.
+   *
+   * @param heldBytes the memory that the answer holds until then
+   */
+  sendLong?(response: Response, heldBytes: number): void;
   /** Ends the call. Without an error, it succeeded. */
   end(error?: unknown): void;
 };

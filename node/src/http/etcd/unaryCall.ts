@@ -1,9 +1,7 @@
 /** A gRPC call with one message each way. Most calls are of this kind, so each needs only one object. */
 import { EtcdError } from "../../commands/etcd/errors.ts";
-import type { Message } from "../../commands/etcd/message.ts";
-import { decode, encode, encodeSteps, encodeView } from "../../commands/etcd/wire.ts";
+import { decode, encodeSteps } from "../../commands/etcd/wire.ts";
 import { clientWork } from "../../runtime/lib/clientWork.ts";
-import type { Steps } from "../../store/steps.ts";
 import { codes } from "../http2/frames.ts";
 import {
   type Listener,
@@ -20,12 +18,12 @@ import { type Call, failureOf } from "./context.ts";
 import type { Admitted, GrpcOptions } from "./grpc.ts";
 import {
   countReceived,
-  type InParts,
   type Line,
-  type PartsReply,
+  type LongMessage,
   replyEnd,
-  replyInParts,
+  replyHead,
   replyOnce,
+  sendLong,
 } from "./grpcReply.ts";
 import { createMessageReader, isOneMessage, type Reader } from "./messages.ts";
 import type { Method } from "./method.ts";
@@ -53,7 +51,7 @@ export class UnaryCall implements Listener, Reader, Taker {
   /** Gives back the room for a large answer. */
   private leaveRoom: (() => void) | null = null;
   /** Set for an answer that is encoded while it is sent. */
-  private parts: PartsReply | null = null;
+  private long: LongMessage | null = null;
 
   constructor(options: GrpcOptions, stream: Stream, { path, method, waitMs }: UnaryOptions) {
     this.options = options;
@@ -107,7 +105,7 @@ export class UnaryCall implements Listener, Reader, Taker {
   }
 
   drain(): void {
-    this.parts?.goOn();
+    this.long?.goOn();
   }
 
   fail(error: unknown): void {
@@ -124,7 +122,7 @@ export class UnaryCall implements Listener, Reader, Taker {
   }
 
   progress(): number | null {
-    return this.isEnded ? (this.parts?.sentBytes() ?? 0) - waitingBytesOf(this.line.stream) : null;
+    return this.isEnded ? (this.long?.sentBytes() ?? 0) - waitingBytesOf(this.line.stream) : null;
   }
 
   cut(): void {
@@ -136,51 +134,49 @@ export class UnaryCall implements Listener, Reader, Taker {
     else this.leaveRoom = leave;
   }
 
-  private answer(message: Uint8Array | InParts): void {
+  private answer(message: Uint8Array | LongAnswer): void {
     if (this.isEnded) return;
     this.isEnded = true;
     this.countEnd(0);
-    if (message instanceof Uint8Array)
-      replyOnce(this.line, message, { hasRoom: this.leaveRoom !== null });
-    else this.parts = replyInParts(this.line, message);
+    const { line, leaveRoom, method } = this;
+    if (message instanceof Uint8Array) {
+      replyOnce(line, message, { hasRoom: leaveRoom !== null });
+      return;
+    }
+    replyHead(line.stream);
+    this.long = sendLong(line, method.response, message.answer);
+    void this.long.sent.then(() => replyEnd(line.stream, null));
   }
 
   private close(): void {
     clearTimeout(this.timer);
     sendBacklog.release(this.line.stream);
     this.leaveRoom?.();
+    this.long?.goOn();
     this.countEnd(canceled);
     // To abort a call that is already answered would cost as much as the answer.
     if (!this.isEnded) this.signal.abort();
   }
 }
 
+/** Not encoded yet. */
+type LongAnswer = { readonly answer: unknown };
+
 /** Longer messages are decoded later, so they are copied: a view is only valid during the call. */
 const viewMax = 16_384;
 
-async function run(method: Method, call: Call, message: Uint8Array): Promise<Uint8Array | InParts> {
+async function run(
+  method: Method,
+  call: Call,
+  message: Uint8Array,
+): Promise<Uint8Array | LongAnswer> {
   const { request, response } = method;
   const given = message.length > viewMax ? message.slice() : message;
   const parsed =
     given === message ? decode(request, given) : clientWork.run(() => decode(request, given));
   const answer = await method.run(call, parsed instanceof Promise ? await parsed : parsed);
-  const parts = method.partsOf?.(answer) ?? null;
-  if (parts === null) return clientWork.runSteps(encodeSteps(response, answer));
-  return clientWork.runSteps(measured(response, parts));
-}
-
-/** A message begins with its length, so each part is encoded twice. */
-function* measured(schema: Message<unknown>, parts: () => Iterable<unknown>): Steps<InParts> {
-  let length = 0;
-  for (const part of parts()) {
-    length += encodeView(schema, part).length;
-    yield;
-  }
-  return { length, parts: encoded(schema, parts()) };
-}
-
-function* encoded(schema: Message<unknown>, parts: Iterable<unknown>): Generator<Uint8Array, void> {
-  for (const part of parts) yield encode(schema, part);
+  if (method.isLong?.(answer) === true) return { answer };
+  return clientWork.runSteps(encodeSteps(response, answer));
 }
 
 function onDeadline(call: UnaryCall): void {

@@ -80,6 +80,52 @@ test("an answer of more than 20 MiB comes whole, by gRPC and as JSON", async () 
   );
 });
 
+test("a large revision reaches a watch whole, before what follows it, by gRPC and as JSON", async () => {
+  const { session, url } = await open();
+  const value = "v".repeat(1_000_000);
+  const range = { key: bytesOf("k"), range_end: bytesOf("l") };
+  for (const key of ["k1", "k2", "k3", "k4"])
+    await call(session, "etcdserverpb.KV/Put", put(key, value));
+  await call(session, "etcdserverpb.KV/DeleteRange", messageOf(schema.deleteRangeRequest, range));
+  await call(session, "etcdserverpb.KV/Put", put("k5", ""));
+  const options = { start_revision: 6, prev_kv: true };
+  const expected = [[], [true, true, true, true], [false]];
+
+  const create_request = create(schema.watchCreateRequest, { ...range, ...options });
+  const stream = begin(session, "etcdserverpb.Watch/Watch");
+  stream.write(messageOf(schema.watchRequest, { create_request }));
+  const received: boolean[][] = [];
+  let bytes = Buffer.alloc(0);
+  stream.on("data", (piece: Buffer) => {
+    bytes = Buffer.concat([bytes, piece]);
+    while (bytes.length >= 5 && bytes.length >= 5 + bytes.readUInt32BE(1)) {
+      const end = 5 + bytes.readUInt32BE(1);
+      const { events } = decode(schema.watchResponse, bytes.subarray(5, end));
+      received.push(events.map(({ prev_kv }) => prev_kv?.value === value));
+      bytes = bytes.subarray(end);
+    }
+  });
+  await expect.poll(() => received).toEqual(expected);
+
+  const body = JSON.stringify({
+    create_request: { key: btoa("k"), range_end: btoa("l"), ...options },
+  });
+  const response = await fetch(`${url}/v3/watch`, { method: "POST", body });
+  let text = "";
+  for await (const piece of response.body ?? []) {
+    text += Buffer.from(piece).toString();
+    if (text.split("\n").length > expected.length) break;
+  }
+  type Line = { result: { events?: { prev_kv?: { value: string } }[] } };
+  const lines = text
+    .trim()
+    .split("\n")
+    .map((line) => (JSON.parse(line) as Line).result.events ?? []);
+  expect(
+    lines.map((events) => events.map(({ prev_kv }) => prev_kv?.value === btoa(value))),
+  ).toEqual(expected);
+});
+
 test("a client may send a long message at once, when its length is known", async () => {
   const { session } = await open();
   const message = put("large", "x".repeat(1_048_576));

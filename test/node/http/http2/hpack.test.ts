@@ -68,6 +68,8 @@ test("a text in the code takes no more memory than it has characters", () => {
   setFlagsFromString("--expose-gc");
   const collect = runInNewContext("gc") as () => void;
   const used = () => {
+    // Buffers that one collection finds are freed by another thread. The next one waits for that.
+    collect();
     collect();
     const { heapUsed, external } = process.memoryUsage();
     return heapUsed + external;

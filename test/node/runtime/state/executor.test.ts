@@ -183,11 +183,15 @@ test("whatever happens between its turns, a request does what it does in one, or
   fc.assert(property, { seed: 1, numRuns: 25 });
 });
 
-test("a lease with more keys than one entry can delete is revoked in several", () => {
+test("a lease with more keys than one entry can delete is revoked in several, and stays ended", () => {
   const count = 70_000;
   const { machine, run } = filled(count, () => true);
   expect(run(revocation)).toMatchObject({ kind: "applied" });
   expect(keysIn(machine.store(), machine.committed())).toBe(count - 50_000);
+  const renewed = run(requestOf("lease-keep-alive", schema.leaseKeepAliveRequest, { ID: lease }));
+  if (renewed?.kind !== "applied") return expect.fail("expected an answer");
+  expect(decode(schema.leaseKeepAliveResponse, Buffer.from(renewed.result, "latin1")).TTL).toBe(0);
+  expect(run(txnOf(put(count, lease)))).toMatchObject({ kind: "refused" });
   expect(run(revocation)).toMatchObject({ kind: "applied" });
   expect(keysIn(machine.store(), machine.committed())).toBe(0);
 });
