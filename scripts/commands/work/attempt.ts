@@ -9,7 +9,7 @@ import type { Content } from "./content.ts";
 import { envOf } from "./env.ts";
 import { openFolders, ownerOf } from "./folders.ts";
 import type { Market } from "./market.ts";
-import { outputOf, textWith } from "./output.ts";
+import { outputMax, outputOf, textWith } from "./output.ts";
 import type { Program, Running, Task } from "./program.ts";
 import { createResting, type Resting } from "./rest.ts";
 
@@ -32,17 +32,24 @@ export type AttemptOptions = {
   readonly content: Content;
   readonly programs: Readonly<Partial<Record<Description["kind"], Program>>>;
   readonly say: (sentence: string) => void;
+  /** Whether creators get the output of failed jobs that have a reward. Default: no. */
+  readonly shareFailures?: boolean;
 };
 
 type Control = { readonly ending: AbortController; readonly resting: Resting };
 type Claimed = {
   readonly fence: number;
   readonly leaseMs: number;
-  readonly job: Description & { readonly id: string; readonly creator: string };
+  readonly job: Description & {
+    readonly id: string;
+    readonly creator: string;
+    readonly reward: string;
+  };
 };
 type Wanted = { readonly leaseMs: number; readonly wanted: "run" | "pause" | "stop" };
 
 const route = (act: string) => `POST /api/v1/jobs/:id/${act}`;
+const outputFailure = `the result could not be handed in: expected at most ${outputMax.files} readable files and ${outputMax.bytes} bytes in /output`;
 
 export function attempt(id: string, options: AttemptOptions): Attempt {
   const ending = new AbortController();
@@ -61,7 +68,7 @@ export function attempt(id: string, options: AttemptOptions): Attempt {
 
 async function carryOut(
   id: string,
-  { market, content, programs, say }: AttemptOptions,
+  { market, content, programs, say, shareFailures = false }: AttemptOptions,
   control: Control,
 ): Promise<Outcome> {
   const { ending, resting } = control;
@@ -72,6 +79,10 @@ async function carryOut(
   const { remove, ...folders } = await openFolders(ownerOf(market));
   const name = `dstack-cluster-${id}-${randomUUID().slice(0, 8)}`;
   const lease = keepLease({ market, id, claimed, ...control });
+  // Failed work is not paid. So a program could print its answer, or name a folder after it, and then fail on purpose.
+  const isDiscreet = description.reward !== "0" && !shareFailures;
+  /** Once the program runs, all that a discreet worker tells of a failure. */
+  let summary: string | null = null;
   try {
     const program = programs[description.kind];
     if (program === undefined) throw new Error(`this worker runs no ${description.kind}`);
@@ -80,12 +91,16 @@ async function carryOut(
     const task: Task = { name, description, env, ...folders };
     await bring(task, content, ending.signal);
     const running = await program.start(task, ending.signal);
+    summary = outputFailure;
     resting.begin(running, description.requirements.cpu);
     lease.onRunning(running);
     say(`${id}: running`);
     const { exitCode, output } = await running.ended;
     ending.signal.throwIfAborted();
-    if (exitCode !== 0) throw new Error(`exit code ${exitCode}: ${output.trim().slice(-1_000)}`);
+    if (exitCode !== 0) {
+      summary = `exit code ${exitCode}`;
+      throw new Error(`${summary}: ${output.trim().slice(-1_000)}`);
+    }
     const result: string[] = [];
     const written = await outputOf(task.output);
     for (const { bytes } of written.files) result.push(await content.keep(bytes));
@@ -95,7 +110,8 @@ async function carryOut(
   } catch (error) {
     if (lease.isLost() || (error instanceof RefusedError && !ending.signal.aborted)) throw error;
     const isGivenBack = ending.signal.aborted;
-    await (isGivenBack ? tell("release") : tell("fail", { error: reasonOf(error) }));
+    const told = (isDiscreet ? summary : null) ?? reasonOf(error);
+    await (isGivenBack ? tell("release") : tell("fail", { error: told }));
     say(isGivenBack ? `${id}: given back` : `${id}: failed: ${reasonOf(error)}`);
     return isGivenBack ? "released" : "failed";
   } finally {

@@ -18,6 +18,7 @@ export type Parsed = {
   readonly docker: boolean;
   readonly wasm: boolean;
   readonly network: boolean;
+  readonly shareFailures: boolean;
   readonly cpu: number;
   readonly memory: number;
   readonly gpuModel?: string;
@@ -81,6 +82,11 @@ function withoutPolicy(): Command {
     .option("--docker", "runs containers", false)
     .option("--wasm", "runs modules of WebAssembly", false)
     .option("--network", "lets containers that ask for it reach what this machine reaches", false)
+    .option(
+      "--share-failures",
+      "sends the output of failed paid jobs to their creators, who then have it for free",
+      false,
+    )
     .option("--cpu <cores>", "that it lends", cores, Math.max(1, availableParallelism() - 1))
     .option("--memory <size>", "that it lends, such as 8g or 512m", megabytes, halfOfMemory())
     .option("--gpu-model <name>", "that it has")

@@ -51,6 +51,7 @@ export async function main(args: readonly string[]): Promise<Result> {
     content,
     contact,
     say,
+    shareFailures: options.shareFailures,
     jobsMax: jobs,
     ...interrupts(),
     minReward: options.minReward ?? 0n,

@@ -1,9 +1,11 @@
+import { writeFile } from "node:fs/promises";
+import { join } from "node:path";
 import { expect, test } from "vitest";
 import { UnansweredError } from "../../../../node/client/index.ts";
 import { description } from "../../../../node/src/services/jobs/schema.ts";
 import { attempt } from "../../../../scripts/commands/work/attempt.ts";
 import type { Market } from "../../../../scripts/commands/work/market.ts";
-import type { Ended } from "../../../../scripts/commands/work/program.ts";
+import type { Ended, Task } from "../../../../scripts/commands/work/program.ts";
 
 test("a job tells its progress, and ends at its deadline also when no member answers", async () => {
   const job = description.parse({
@@ -34,4 +36,51 @@ test("a job tells its progress, and ends at its deadline also when no member ans
   expect(await ended).toBe("lost");
   expect(said.at(-1)).toContain("its deadline has passed");
   expect(signs).toContainEqual({ fence: 1, state: "running", progress: 42 });
+});
+
+type Failing = {
+  readonly reward: string;
+  readonly exitCode: number;
+  readonly shareFailures?: true;
+};
+
+/** Runs a program that prints its answer and writes it to a file, which cannot be uploaded. */
+async function failure({ reward, exitCode, ...options }: Failing) {
+  const requirements = { cpu: 1, memoryMb: 1 };
+  const asked = { kind: "wasm", module: "a".repeat(32), deadline: 1, requirements };
+  const job = { ...description.parse(asked), reward };
+  const [said, told]: [string[], unknown[]] = [[], []];
+  const speak = async (route: string, { error }: { readonly error?: string }) => {
+    if (route.endsWith("/fail")) told.push(error);
+    return { fence: 1, leaseMs: 3_600_000, job, wanted: "run" };
+  };
+  async function start({ output }: Task) {
+    await writeFile(join(output, "file"), "the answer");
+    const ended = Promise.resolve({ exitCode, output: "the answer" });
+    return { ended, progress: () => 0, pause: async () => undefined, stop: async () => undefined };
+  }
+  const keep = () => Promise.reject(new Error("no room for the answer"));
+  const { ended } = attempt("c1", {
+    ...options,
+    market: { speak, address: "0x1", contract: "0x2" } as unknown as Market,
+    content: { fetch: () => expect.unreachable(), keep },
+    programs: { wasm: { start } },
+    say: (sentence) => said.push(sentence),
+  });
+  expect(await ended).toBe("failed");
+  expect(said.at(-1)).toContain("the answer");
+  return told;
+}
+
+test("a paid job that fails gives its creator nothing of its output", async () => {
+  expect(await failure({ reward: "1", exitCode: 1 })).toEqual(["exit code 1"]);
+  const [told] = await failure({ reward: "1", exitCode: 0 });
+  expect(told).toContain("could not be handed in");
+  expect(told).not.toContain("the answer");
+});
+
+test("the output of a failure is shared if the job has no reward, or the worker chooses to", async () => {
+  const shared = ["exit code 1: the answer"];
+  expect(await failure({ reward: "0", exitCode: 1 })).toEqual(shared);
+  expect(await failure({ reward: "1", exitCode: 1, shareFailures: true })).toEqual(shared);
 });
