@@ -20,6 +20,7 @@ const actionNames = [
   "getChainId",
   "getCode",
   "getGasPrice",
+  "getLogs",
   "getTransactionCount",
   "getTransactionReceipt",
   "readContract",

@@ -63,6 +63,9 @@ async function move(...args: readonly string[]) {
   return { exitCode, ...document };
 }
 
+const saying = (...parts: readonly string[]): unknown =>
+  expect.arrayContaining(parts.map((part) => expect.stringContaining(part)));
+
 async function vote(...args: readonly string[]): Promise<string> {
   const { exitCode, document } = await governance([...args, ...local(), "--yes"]);
   expect(exitCode).toBe(0);
@@ -128,6 +131,21 @@ test("a move needs two clusters, and the chain of each", async () => {
   );
 });
 
+test("a move in the wrong direction is refused", async () => {
+  const backwards = ["--from", nextUrl, "--to", oldUrl, "--overwrite"];
+  await expect(move(...backwards)).rejects.toThrow(`the contract of ${oldUrl} is older`);
+  await put(next, "in use", "1");
+  await expect(move("--overwrite")).rejects.toThrow("only the cluster in --to has keys of clients");
+  expect(await keysIn(next)).toEqual({ "in use": "1" });
+  await next.ask("kv/deleterange", { key: btoa("in use") });
+});
+
+test("a move tells of secrets that change, and of a governance that no member follows", async () => {
+  expect(await move("--dry-run")).toMatchObject({
+    notes: saying("other secrets and wallets", "do not follow its governance"),
+  });
+});
+
 test("nothing is copied while a reward is unpaid, or a proposal concerns the old contract", async () => {
   await put(old, "shop/1", "open");
   await governance(local());
@@ -147,6 +165,7 @@ test("nothing is copied while a reward is unpaid, or a proposal concerns the old
   expect(await move("--despite-unsettled", "--dry-run")).toMatchObject({
     exitCode: 0,
     state: "ready",
+    notes: saying("c1", id, "Once the new members follow"),
   });
   expect(await keysIn(next)).toEqual({});
 
@@ -204,12 +223,16 @@ test("a move goes on after an interruption at any write, and notices writes to t
   expect(await moveWatched(writeMeanwhile)).toMatchObject({
     exitCode: 1,
     state: "changedDuringCopy",
+    lateKeys: ["shop/1", "gone"],
   });
   expect(await move()).toMatchObject({
     state: "blocked",
     toDo: [expect.stringContaining("gone, shop/1")],
   });
-  expect(await move("--overwrite")).toMatchObject({ state: "copied", keys: 3, users: 2, roles: 1 });
+  const losses = { deleted: ["gone"], replaced: ["shop/1"] };
+  expect(await move("--overwrite", "--dry-run")).toMatchObject({ state: "ready", ...losses });
+  const counts = { keys: 3, users: 2, roles: 1 };
+  expect(await move("--overwrite")).toMatchObject({ state: "copied", ...counts, ...losses });
   expect(await keysIn(next)).toEqual({ "shop/1": "closed" });
 });
 
@@ -268,12 +291,31 @@ test("a move is done once the new contract has the workloads, and belongs to the
   expect(await move()).toMatchObject({ exitCode: 0, state: "copied", toDo: [] });
 });
 
+test("later runs still tell of merged users, extra rights, and contracts to follow", async () => {
+  await next.ask("auth/role/add", { name: "extra" });
+  const { token } = await next.ask("auth/authenticate", { name: "root", password: passwords.next });
+  const headers = { authorization: `Bearer ${token}`, "content-type": "application/json" };
+  const source = `${nextUrl}/api/v1/events/sources/governor`;
+  const body = await (await fetch(source, { headers })).text();
+  await fetch(source, { method: "DELETE", headers: { authorization: headers.authorization } });
+  expect(await move()).toMatchObject({
+    exitCode: 1,
+    toDo: saying("Have the new members follow"),
+    notes: saying("role extra", "roles of their namesakes", "Once the new members follow"),
+  });
+  await fetch(source, { method: "PUT", headers, body });
+});
+
 test("a finished move undoes nothing in the new cluster, and reports late writes to the old one", async () => {
   await next.ask("kv/deleterange", { key: btoa("shop/1") });
   await next.ask("auth/user/delete", { name: "anna" });
   expect(await move("--overwrite")).toMatchObject({ exitCode: 0 });
   await put(old, "late", "write");
-  expect(await move("--overwrite")).toMatchObject({ exitCode: 1, state: "changedAfterCopy" });
+  expect(await move("--overwrite")).toMatchObject({
+    exitCode: 1,
+    state: "changedAfterCopy",
+    lateKeys: ["late"],
+  });
   expect(await keysIn(next)).toEqual({ "shop/2": "new" });
   expect(await next.ask("auth/user/list", {})).toMatchObject({ users: [shop, "root"] });
 });

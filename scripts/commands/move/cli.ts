@@ -38,6 +38,9 @@ Copied are keys without leases, the counter, flags, your services' tables unless
 roles. Passwords cannot be read, so users come without them. On the same chain the new members follow the old
 governance, so voting tokens and stakes stay as they are.
 
+It names the first keys that --overwrite deletes or replaces, and --json names all. It refuses a target whose
+contract is the older one, or that alone has keys of clients.
+
 With permissions on, it needs root at both clusters: tokens as \`login\` prints them, or root's passwords in
 FROM_PASSWORD and TO_PASSWORD. Reach clusters in CVMs through \`connect\`.
 `;

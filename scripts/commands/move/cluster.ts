@@ -20,6 +20,7 @@ export type Cluster = {
   readonly chainId: number;
   /** Addresses are in lower case. */
   readonly contract: string;
+  readonly version: number;
   readonly owner: string;
   /** The roles that the owner has given on the chain. */
   readonly workloads: readonly WorkloadRole[];
@@ -62,7 +63,7 @@ export async function openCluster(place: Place, side: "from" | "to"): Promise<Cl
       `${rpc.name} does not have ${contract} of chain ${chainId}, the contract of ${url}: expected its chain in ${option}`,
     );
   }
-  await contractVersion(rpc, contract);
+  const version = await contractVersion(rpc, contract);
   const owner = await readContract({
     address: contract,
     abi: membershipAbi,
@@ -84,6 +85,7 @@ export async function openCluster(place: Place, side: "from" | "to"): Promise<Cl
     rpc,
     chainId,
     contract,
+    version,
     owner: owner.toLowerCase(),
     workloads,
     hasPermissions,

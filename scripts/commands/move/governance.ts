@@ -2,8 +2,11 @@
  * Voting tokens and stakes are not bound to a membership contract. So on the same chain the new members follow the old
  * governance, and nobody has to unstake.
  */
+import * as Abi from "ox/Abi";
+import type { Address } from "viem";
 import { clusterStakingAbi } from "../../../node/src/chain/abi/governance.abi.ts";
-import { viemAt } from "../../lib/viem.ts";
+import { membershipAbi } from "../../../node/src/chain/abi/membership.abi.ts";
+import { nullIfLacking, viemAt } from "../../lib/viem.ts";
 import { versionOf } from "../../testbed/chain/version.ts";
 import { type Cluster, type Source, sourceOf } from "./cluster.ts";
 
@@ -25,6 +28,7 @@ type Plan = {
 
 const names = ["clustertoken", "staking", "governor", "timelock", "clusterparams"];
 const secondsPerDay = 86_400;
+const timelockAbi = Abi.from(["function getMinDelay() view returns (uint256)"]);
 
 export async function planGovernance(
   old: Cluster,
@@ -48,6 +52,18 @@ export async function planGovernance(
     governance: { isKept, timelock, staking, staked, coolDownDays },
     missing: new Map([...wanted].filter(([name]) => isKept && !present.has(name))),
   };
+}
+
+/** A timelock that owns the contract or was offered it, as by `deploy --governed`; null: there is none. */
+export async function timelockBehind({ rpc, contract, owner }: Cluster): Promise<string | null> {
+  const { readContract } = viemAt(rpc);
+  const membership = { address: contract as Address, abi: membershipAbi };
+  const offered = await readContract({ ...membership, functionName: "pendingOwner" });
+  for (const address of [owner as Address, offered]) {
+    const asked = readContract({ address, abi: timelockAbi, functionName: "getMinDelay" });
+    if ((await asked.catch(nullIfLacking)) !== null) return address.toLowerCase();
+  }
+  return null;
 }
 
 async function sourcesOf(cluster: Cluster): Promise<ReadonlyMap<string, Source>> {

@@ -10,8 +10,10 @@ import { readKeys } from "../store/save.ts";
 
 export type Keys = {
   readonly carried: readonly Saved[];
-  /** How many keys stay behind because they have a lease. */
-  readonly leased: number;
+  /** These stay behind. */
+  readonly leased: readonly Saved[];
+  /** The store's revision when the reading began. */
+  readonly revision: string;
   /** The built-in services whose data stay behind. */
   readonly services: ReadonlySet<string>;
 };
@@ -33,22 +35,67 @@ const operationsMax = 128;
 export async function readCarried(etcd: Etcd): Promise<Keys> {
   const carried: Saved[] = [];
   const left = new Set<string>();
-  let leased = 0;
+  const leased: Saved[] = [];
+  let revision = "";
   for (const prefix of ["", servicesPrefix]) {
-    for await (const saved of (await readKeys(etcd, prefix)).keys) {
+    const read = await readKeys(etcd, prefix);
+    revision ||= read.revision;
+    for await (const saved of read.keys) {
       const [, service = ""] = prefix === "" ? [] : nameOf(saved).split("/");
       if (staying.has(service)) left.add(service);
       else if (saved.lease === undefined) carried.push(saved);
-      else leased += 1;
+      else leased.push(saved);
     }
   }
-  return { carried, leased, services: left };
+  return { carried, leased, revision, services: left };
 }
 
-/** The keys that `present` has with another value than `wanted`, or that `wanted` lacks. */
-export function differing(present: readonly Saved[], wanted: readonly Saved[]): readonly Saved[] {
+/** @throws Error if the store has compacted that revision */
+export function readCarriedAt(etcd: Etcd, revision: string): Promise<Keys> {
+  return readCarried({ ...etcd, ask: (path, body) => etcd.ask(path, { ...body, revision }) });
+}
+
+/** The target's keys that a copy concerns: those without a lease, and those whose name it needs. */
+export function concerned(present: Keys, wanted: Keys): readonly Saved[] {
+  const needed = new Set(wanted.carried.map(({ key }) => key));
+  return [...present.carried, ...present.leased.filter(({ key }) => needed.has(key))];
+}
+
+/** What a copy does to the keys that the target has, by their names. */
+export type Losses = { readonly deleted: readonly string[]; readonly replaced: readonly string[] };
+
+/** @param guarded tables that are left as they are */
+export function lossesOf(
+  present: readonly Saved[],
+  wanted: readonly Saved[],
+  guarded: readonly string[] = [],
+): Losses {
+  const needed = new Set(wanted.map(({ key }) => key));
+  const lost = differing(present, wanted).filter((each) => !guarded.includes(tableOf(each)));
+  return {
+    deleted: lost.filter(({ key }) => !needed.has(key)).map(nameOf),
+    replaced: lost.filter(({ key }) => needed.has(key)).map(nameOf),
+  };
+}
+
+/** The names of the keys that were added, changed or deleted. */
+export function changedKeys(
+  { carried: before }: Keys,
+  { carried: after }: Keys,
+): readonly string[] {
+  return [...new Set([...differing(after, before), ...differing(before, after)].map(nameOf))];
+}
+
+export function isClientKey(saved: Saved): boolean {
+  return tableOf(saved) === "";
+}
+
+/** The keys that `present` has with a lease or another value than `wanted`, or that `wanted` lacks. */
+function differing(present: readonly Saved[], wanted: readonly Saved[]): readonly Saved[] {
   const values = new Map(wanted.map(({ key, value }) => [key, value]));
-  return present.filter(({ key, value }) => values.get(key) !== value);
+  return present.filter(
+    ({ key, value, lease }) => lease !== undefined || values.get(key) !== value,
+  );
 }
 
 /**
@@ -64,9 +111,11 @@ export async function copyKeys(
   present: readonly Saved[],
 ): Promise<readonly string[]> {
   const wantedKeys = new Set(wanted.map(({ key }) => key));
-  const toPut = Map.groupBy(differing(wanted, present), tableOf);
+  const lasting = present.filter(({ lease }) => lease === undefined);
+  const toPut = Map.groupBy(differing(wanted, lasting), tableOf);
+  // A leased key goes even if it has the right value: otherwise it would end with its lease.
   const toDelete = Map.groupBy(
-    present.filter(({ key }) => !wantedKeys.has(key)),
+    present.filter(({ key, lease }) => lease !== undefined || !wantedKeys.has(key)),
     tableOf,
   );
   const guarded: string[] = [];

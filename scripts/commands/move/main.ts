@@ -12,9 +12,19 @@ import { mention } from "../../lib/terminal.ts";
 import { type Access, missingGrants, readAccess } from "./access.ts";
 import { type MoveOptions, parseMoveOptions } from "./cli.ts";
 import { type Cluster, isSameChain, openCluster } from "./cluster.ts";
-import { planGovernance } from "./governance.ts";
-import { copyKeys, differing, type Keys, nameOf, readCarried, recordKey } from "./keys.ts";
-import { blockersOf, type Findings, reportOf, type State } from "./report.ts";
+import { requireKeysAtSource, requireNewerTarget, swapped } from "./direction.ts";
+import { planGovernance, timelockBehind } from "./governance.ts";
+import {
+  changedKeys,
+  concerned,
+  copyKeys,
+  type Keys,
+  lossesOf,
+  readCarried,
+  readCarriedAt,
+  recordKey,
+} from "./keys.ts";
+import { blockersOf, type Findings, reportOf } from "./report.ts";
 import { findUnsettled } from "./unsettled.ts";
 
 type Content = {
@@ -30,7 +40,10 @@ const recordSchema = z.object({
   /** The old cluster's chain id and contract. */
   from: z.string(),
   digest: z.string(),
+  /** The old store's revision at the copy. */
+  revision: z.string(),
   guarded: z.array(z.string()).readonly(),
+  namesakes: z.array(z.string()).readonly(),
 });
 type MoveRecord = z.output<typeof recordSchema>;
 
@@ -48,41 +61,65 @@ export async function main(args: readonly string[]): Promise<Result> {
   }
 }
 
-async function move(old: Cluster, next: Cluster, options: MoveOptions): Promise<Findings> {
-  const sharesChain = await isSameChain(old, next);
+/**
+ * @returns the record of an earlier run that has copied everything, or null
+ * @throws UsageError if the one cluster cannot move to the other
+ */
+async function requirePair(
+  old: Cluster,
+  next: Cluster,
+  sharesChain: boolean,
+): Promise<MoveRecord | null> {
   if (sharesChain && old.contract === next.contract) {
     throw new UsageError(
       `both clusters have the contract ${old.contract}: expected the new cluster in --to, and --to-rpc if it is on another chain`,
     );
   }
-  const from = `${old.chainId}:${old.contract}`;
+  if ((await readRecord(old))?.from === idOf(next)) {
+    throw swapped(`${old.url} has taken over ${next.url}`);
+  }
+  await requireNewerTarget(old, next, sharesChain);
   const record = await readRecord(next);
-  if (record !== null && record.from !== from) {
+  if (record !== null && record.from !== idOf(old)) {
     throw new UsageError(
       `${next.url} has taken over ${record.from} already: expected a new cluster in --to`,
     );
   }
+  return record;
+}
+
+async function move(old: Cluster, next: Cluster, options: MoveOptions): Promise<Findings> {
+  const sharesChain = await isSameChain(old, next);
+  const record = await requirePair(old, next, sharesChain);
   mention("Reading both clusters.");
   const unsettled = await findUnsettled(old);
   const { governance, missing } = await planGovernance(old, next, sharesChain);
-  const [wanted, present] = await Promise.all([
-    readContent(old),
-    record ? null : readContent(next),
-  ]);
+  const [wanted, present] = await Promise.all([readContent(old), readContent(next)]);
+  const atTarget = record === null ? concerned(present.keys, wanted.keys) : [];
   const found = {
     old,
     next,
     unsettled,
     governance,
+    isFollowed: missing.size === 0,
+    unknownTimelock: governance === null ? await timelockBehind(old) : null,
     keys: wanted.keys,
     access: wanted.access,
-    conflicts: differing(present?.keys.carried ?? [], wanted.keys.carried).map(nameOf),
-    extraGrants: present === null ? [] : missingGrants(present.access, wanted.access),
+    losses: lossesOf(atTarget, wanted.keys.carried),
+    lateKeys: [],
+    extraGrants: missingGrants(present.access, wanted.access),
+    namesakes:
+      record?.namesakes ??
+      present.access.users.filter((name) => wanted.access.users.includes(name)),
     guarded: record?.guarded ?? [],
   };
-  if (present === null) {
-    return { ...found, state: record?.digest === wanted.digest ? "copied" : "changedAfterCopy" };
+  if (record !== null) {
+    if (record.digest === wanted.digest) return { ...found, state: "copied" };
+    // If the old store has dropped that revision, the new cluster is what is left of it.
+    const copied = await readCarriedAt(old.etcd, record.revision).catch(() => present.keys);
+    return { ...found, state: "changedAfterCopy", lateKeys: changedKeys(copied, wanted.keys) };
   }
+  requireKeysAtSource(wanted.keys, present.keys);
   if (blockersOf(found, options).length > 0) return { ...found, state: "blocked" };
   if (options.dryRun) return { ...found, state: "ready" };
 
@@ -90,13 +127,22 @@ async function move(old: Cluster, next: Cluster, options: MoveOptions): Promise<
   for (const { path, body } of missingGrants(wanted.access, present.access)) {
     await next.etcd.ask(path, body);
   }
-  const guarded = await copyKeys(next.etcd, wanted.keys.carried, present.keys.carried);
+  const guarded = await copyKeys(next.etcd, wanted.keys.carried, atTarget);
   for (const [name, source] of missing) await next.put(`/api/v1/events/sources/${name}`, source);
+  const losses = lossesOf(atTarget, wanted.keys.carried, guarded);
+  const done = { ...found, guarded, losses, isFollowed: true };
 
-  const { digest } = await readContent(old);
-  const state: State = digest === wanted.digest ? "copied" : "changedDuringCopy";
-  if (state === "copied") await writeRecord(next, { from, digest, guarded });
-  return { ...found, guarded, state };
+  const { digest, keys } = await readContent(old);
+  if (digest !== wanted.digest) {
+    return { ...done, state: "changedDuringCopy", lateKeys: changedKeys(wanted.keys, keys) };
+  }
+  const { namesakes } = found;
+  await writeRecord(next, { from: idOf(old), digest, revision: keys.revision, guarded, namesakes });
+  return { ...done, state: "copied" };
+}
+
+function idOf({ chainId, contract }: Cluster): string {
+  return `${chainId}:${contract}`;
 }
 
 async function readContent(cluster: Cluster): Promise<Content> {

@@ -5,7 +5,7 @@ import { type Access, type Grant, passwordUsers } from "./access.ts";
 import type { MoveOptions } from "./cli.ts";
 import type { Cluster } from "./cluster.ts";
 import type { Governance } from "./governance.ts";
-import { type Keys, recordKey } from "./keys.ts";
+import { type Keys, type Losses, recordKey } from "./keys.ts";
 import type { Unsettled } from "./unsettled.ts";
 
 export type State = "blocked" | "ready" | "copied" | "changedDuringCopy" | "changedAfterCopy";
@@ -16,11 +16,19 @@ export type Findings = {
   readonly next: Cluster;
   readonly unsettled: Unsettled;
   readonly governance: Governance | null;
+  /** Whether the new members follow all its contracts that they are to take over. */
+  readonly isFollowed: boolean;
+  /** The timelock of a governance that the old members do not follow. */
+  readonly unknownTimelock: string | null;
   /** The old cluster's content. */
   readonly keys: Keys;
   readonly access: Access;
-  /** Keys that the new cluster had with other values, or that only it had. */
-  readonly conflicts: readonly string[];
+  /** The new cluster's keys that this run has overwritten, or that `--overwrite` would. */
+  readonly losses: Losses;
+  /** Keys that have changed in the old cluster since they were copied. */
+  readonly lateKeys: readonly string[];
+  /** Users that both clusters had before the run that copies. */
+  readonly namesakes: readonly string[];
   /** Users and rights that only the new cluster has. */
   readonly extraGrants: readonly Grant[];
   /** Tables that could not be copied. */
@@ -40,10 +48,10 @@ const leftByService: Readonly<Record<string, string>> = {
 };
 
 export function reportOf(findings: Findings, options: MoveOptions) {
-  const { state, old, next, keys, access, unsettled, governance } = findings;
+  const { state, old, next, keys, access, unsettled, governance, losses, lateKeys } = findings;
   const isUncopied = state === "blocked" || state === "ready";
   const toDo = isUncopied ? blockersOf(findings, options) : stepsAfterCopy(findings, options);
-  const notes = notesOf(findings);
+  const notes = notesOf(findings, options);
   const left = leftBehind(findings);
   const counts = {
     keys: keys.carried.length,
@@ -58,6 +66,10 @@ export function reportOf(findings: Findings, options: MoveOptions) {
     : `The old cluster has ${content}.`;
   const lines = [
     `From ${old.contract} to ${next.contract}. ${state === "copied" ? `Copied: ${content}.` : verdict}`,
+    ...section(
+      isUncopied ? "In the new cluster, --overwrite would:" : "In the new cluster, this run has:",
+      lossesText(losses, isUncopied),
+    ),
     ...section("Do this, then run the command again:", toDo),
     ...section("Note:", notes),
     ...section("This stays with the old cluster:", left),
@@ -69,7 +81,15 @@ export function reportOf(findings: Findings, options: MoveOptions) {
     );
   }
   const text = lines.join("\n");
-  return { state, ...counts, unsettled, governance, toDo, notes, left, text };
+  return { state, ...counts, ...losses, lateKeys, unsettled, governance, toDo, notes, left, text };
+}
+
+function lossesText({ deleted, replaced }: Losses, isUncopied: boolean): readonly string[] {
+  const line = (verb: string, names: readonly string[]) =>
+    names.length === 0
+      ? []
+      : [`${verb}${isUncopied ? "" : "d"} ${names.length} of its keys: ${listed(names)}`];
+  return [...line("delete", deleted), ...line("replace", replaced)];
 }
 
 /** The reasons why nothing may be copied yet. */
@@ -77,7 +97,8 @@ export function blockersOf(
   findings: Omit<Findings, "state">,
   options: MoveOptions,
 ): readonly string[] {
-  const { old, next, conflicts } = findings;
+  const { old, next, losses } = findings;
+  const conflicts = [...losses.deleted, ...losses.replaced];
   const blockers = [...unsettledSteps(findings, options)];
   if (old.hasPermissions && !next.hasPermissions) {
     blockers.push(
@@ -86,7 +107,7 @@ export function blockersOf(
   }
   if (conflicts.length > 0 && !options.overwrite) {
     blockers.push(
-      `The new cluster has keys that the old one has not, or with other values: ${listed(conflicts)}. If no client has written them there, add --overwrite, which deletes or replaces them.`,
+      `The new cluster has keys that the old one has not, or with other values or leases: ${listed(conflicts)}. If no client has written them there, add --overwrite, which deletes or replaces them.`,
     );
   }
   return blockers;
@@ -108,16 +129,22 @@ function unsettledSteps(
 }
 
 function stepsAfterCopy(findings: Findings, options: MoveOptions): readonly string[] {
-  const { state, old, next, governance } = findings;
+  const { state, old, next, governance, isFollowed, lateKeys } = findings;
+  const late = lateKeys.length > 0 ? `keys: ${listed(lateKeys)}` : "users or roles";
   const steps = [...unsettledSteps(findings, options)];
   if (state === "changedDuringCopy") {
     steps.push(
-      "The old cluster was written to during the copy. Stop its clients, and add --overwrite.",
+      `The old cluster was written to during the copy (${late}). Stop its clients, and add --overwrite.`,
     );
   }
   if (state === "changedAfterCopy") {
     steps.push(
-      `The old cluster was written to after the copy, and the new one lacks these writes. Stop its clients. If the new one has no clients yet, delete its key ${recordKey} and add --overwrite. Otherwise copy the keys by \`store save --prefix\` and \`store restore\`.`,
+      `The old cluster was written to after the copy (${late}), and the new one lacks these writes. Stop its clients. If the new one has no clients yet, delete its key ${recordKey} and add --overwrite. Otherwise copy the keys by \`store save --prefix\` and \`store restore\`.`,
+    );
+  }
+  if (governance !== null && !isFollowed) {
+    steps.push(
+      `Have the new members follow the governance of the old ones, whose timelock is ${governance.timelock}: \`governance 0x… --cluster ${next.url} --rpc …\`.`,
     );
   }
   for (const { user, role } of old.workloads) {
@@ -134,32 +161,48 @@ function stepsAfterCopy(findings: Findings, options: MoveOptions): readonly stri
   return steps;
 }
 
-function notesOf({ access, extraGrants, governance, unsettled }: Findings): readonly string[] {
+function notesOf(findings: Findings, { despiteUnsettled }: MoveOptions): readonly string[] {
+  const { old, access, extraGrants, namesakes, governance, unsettled, unknownTimelock } = findings;
+  const { jobs, proposals } = unsettled;
   const users = passwordUsers(access);
   const notes = [
+    "Services and deployments get other secrets and wallets, as these derive from the app's key. While the old cluster runs, empty those wallets, hand over their roles (such as `setWriter` of a ReputationBook), and decrypt what those secrets encrypted.",
     users.length > 0 &&
       `Passwords are not copied. Run \`etcdctl user passwd\` for each user that had one: ${users.join(", ")}.`,
+    namesakes.length > 0 &&
+      `The new cluster had these users already, of its own or from an earlier run. They keep their passwords there, and get the roles of their namesakes: ${listed(namesakes)}.`,
     extraGrants.length > 0 &&
-      `Only the new cluster has these, and keeps them: ${listed(extraGrants.map(({ text }) => text))}.`,
-    unsettled.jobs.length > 0 &&
-      "If the old members stop before a job is settled, its worker is not paid, and `expire` refunds its creator.",
-    governance !== null && stakesText(governance),
+      `A move revokes nothing, not even what an earlier run has copied. Only the new cluster has these, and keeps them: ${listed(extraGrants.map(({ text }) => text))}.`,
+    jobs.length > 0 &&
+      `If the old members stop before these jobs are settled, their workers are not paid, and \`expire\` refunds their creators: ${listed(jobs)}.`,
+    despiteUnsettled &&
+      proposals.length > 0 &&
+      `These open proposals concern the old contracts, and will not reach the new ones: ${listed(proposals)}.`,
+    governance !== null && stakesText(governance, findings.isFollowed),
+    unknownTimelock !== null &&
+      `The old contract belongs or is offered to the timelock ${unknownTimelock}. The members do not follow its governance, so its stakes and proposals were not looked at. To include them, run \`governance 0x… --cluster ${old.url} --rpc …\` with the address in the deployment's record.`,
     "Revisions, terms and indexes start anew: reset whatever compares fencing tokens.",
   ];
   return notes.filter((note) => note !== false);
 }
 
-function stakesText({ isKept, staked, staking, coolDownDays }: Governance): string {
+function stakesText(
+  { isKept, staked, staking, coolDownDays }: Governance,
+  isFollowed: boolean,
+): string {
   const stakes = `${Value.formatEther(staked)} staked tokens`;
+  const following = isFollowed
+    ? "The new members follow the same governance:"
+    : "Once the new members follow the same governance,";
   return isKept
-    ? `The new members follow the same governance: voting tokens and the ${stakes} stay valid. The new job book has no fee until it is set.`
+    ? `${following} voting tokens and the ${stakes} stay valid. The new job book has no fee until it is set.`
     : `The ${stakes} in ${staking} have no vote in the new cluster, which has another governance or chain. Their holders get them back by \`governance unstake\`, and \`withdraw\` ${coolDownDays} days later; neither needs the old members.`;
 }
 
 function leftBehind({ keys, guarded }: Findings): readonly string[] {
   return [
     "Membership tokens, the coins in the nodes' wallets, the log with its receipts, and idempotency keys.",
-    ...(keys.leased > 0 ? [`Keys with leases, such as locks: ${keys.leased}.`] : []),
+    ...(keys.leased.length > 0 ? [`Keys with leases, such as locks: ${keys.leased.length}.`] : []),
     ...(guarded.length > 0
       ? [`Guarded tables, which only their service can write: ${guarded.join(", ")}.`]
       : []),

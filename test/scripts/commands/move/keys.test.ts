@@ -1,7 +1,13 @@
 /** The keys of services in a move. test/cluster/move.test.ts has the whole command. */
 import { expect, test } from "vitest";
 import { bytesOf, startingWith } from "../../../../node/src/store/bytes.ts";
-import { copyKeys, nameOf, readCarried } from "../../../../scripts/commands/move/keys.ts";
+import {
+  concerned,
+  copyKeys,
+  lossesOf,
+  nameOf,
+  readCarried,
+} from "../../../../scripts/commands/move/keys.ts";
 import { type Etcd, openEtcd } from "../../../../scripts/commands/store/etcd.ts";
 import { host, start } from "../../../node/http/wire.ts";
 import { loneStore } from "../../../support/loneStore.ts";
@@ -30,5 +36,21 @@ test("a service's tables are copied, unless they are guarded or bound to the old
   const after = await readCarried(next);
   expect(after.carried.map(nameOf)).toEqual(copied);
   expect([...after.services]).toEqual([]);
+  for (const etcd of [old, next]) etcd.close();
+});
+
+test("a leased key of the target counts as replaced, and loses its lease", async () => {
+  const [old, next] = [await storeWith(["a"]), await storeWith([])];
+  await next.ask("lease/grant", { ID: "7", TTL: "3600" });
+  for (const key of ["a", "lock"]) {
+    await next.ask("kv/put", { key: btoa(key), value: btoa("1"), lease: "7" });
+  }
+
+  const wanted = await readCarried(old);
+  const present = concerned(await readCarried(next), wanted);
+  expect(lossesOf(present, wanted.carried)).toEqual({ deleted: [], replaced: ["a"] });
+  await copyKeys(next, wanted.carried, present);
+  const { carried, leased } = await readCarried(next);
+  expect([carried.map(nameOf), leased.map(nameOf)]).toEqual([["a"], ["lock"]]);
   for (const etcd of [old, next]) etcd.close();
 });

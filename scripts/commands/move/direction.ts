@@ -1,0 +1,69 @@
+/** Refuses a move whose `--from` and `--to` look swapped. With `--overwrite` it would erase the cluster in use. */
+import * as AbiEvent from "ox/AbiEvent";
+import type { Address } from "viem";
+import { membershipAbi } from "../../../node/src/chain/abi/membership.abi.ts";
+import { UsageError } from "../../lib/command.ts";
+import { viemAt } from "../../lib/viem.ts";
+import type { Cluster } from "./cluster.ts";
+import { isClientKey, type Keys } from "./keys.ts";
+
+const ownerSet = AbiEvent.fromAbi(membershipAbi, "OwnershipTransferred");
+
+/** @throws UsageError */
+export async function requireNewerTarget(
+  old: Cluster,
+  next: Cluster,
+  sharesChain: boolean,
+): Promise<void> {
+  if (next.version < old.version || (sharesChain && (await isCreatedBefore(next, old)))) {
+    throw swapped(`the contract of ${next.url} is older than that of ${old.url}`);
+  }
+}
+
+/** @throws UsageError */
+export function requireKeysAtSource(wanted: Keys, present: Keys): void {
+  if (!wanted.carried.some(isClientKey) && present.carried.some(isClientKey)) {
+    throw swapped("only the cluster in --to has keys of clients");
+  }
+}
+
+export function swapped(sign: string): UsageError {
+  return new UsageError(
+    `${sign}: expected the old cluster in --from, and the new one in --to. To copy in this direction, use \`store save\` and \`store restore\``,
+  );
+}
+
+/** Endpoints may limit searches for events, or lack old states. If one does both, the answer is false. */
+async function isCreatedBefore(one: Cluster, other: Cluster): Promise<boolean> {
+  const [first, second] = await Promise.all(
+    [one, other].map((cluster) =>
+      creationByEvent(cluster)
+        .catch(() => creationByCode(cluster))
+        .catch(() => null),
+    ),
+  );
+  return typeof first === "bigint" && typeof second === "bigint" && first < second;
+}
+
+async function creationByEvent({ rpc, contract }: Cluster): Promise<bigint> {
+  const [created] = await viemAt(rpc).getLogs({
+    address: contract as Address,
+    event: ownerSet,
+    args: { previousOwner: `0x${"0".repeat(40)}` },
+    fromBlock: 0n,
+  });
+  if (created === undefined) throw new Error("the endpoint has dropped old events");
+  return created.blockNumber;
+}
+
+async function creationByCode({ rpc, contract }: Cluster): Promise<bigint> {
+  const { getBlock, getCode } = viemAt(rpc);
+  let [least, most] = [0n, (await getBlock()).number];
+  while (least < most) {
+    const blockNumber = (least + most) / 2n;
+    const code = await getCode({ address: contract as Address, blockNumber });
+    if (code === undefined) least = blockNumber + 1n;
+    else most = blockNumber;
+  }
+  return most;
+}
