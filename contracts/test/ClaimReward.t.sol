@@ -94,6 +94,47 @@ contract ClaimRewardTest is JobBookTest {
         assertEq(token.balanceOf(WORKER), 1 ether);
     }
 
+    function test_paysWhatIsLeftOfATokenAndKeepsTheRestAsCredit() public {
+        earn(address(token), WORKER);
+        token.burn(address(book), 1);
+        book.claim(address(token), WORKER);
+        assertEq(token.balanceOf(WORKER), 1 ether - 1);
+        assertEq(book.creditOf(address(token), WORKER), 1);
+        vm.expectRevert(
+            abi.encodeWithSelector(IJobBook.NothingToClaim.selector, address(token), WORKER)
+        );
+        book.claim(address(token), WORKER);
+
+        token.mint(address(book), 5);
+        book.claim(address(token), WORKER);
+        assertEq(token.balanceOf(WORKER), 1 ether);
+    }
+
+    function test_aPartCanBeClaimedOfATokenThatChargesItsSender() public {
+        earn(address(token), WORKER);
+        token.become(Oddity.ChargesSender);
+        vm.prank(WORKER);
+        book.claimTo(address(token), WORKER, 0.99 ether);
+        assertEq(token.balanceOf(WORKER), 0.99 ether);
+        assertEq(book.creditOf(address(token), WORKER), 0.01 ether);
+    }
+
+    function test_anAccountCanHaveItsOwnCreditPaidElsewhere() public {
+        address refusing = address(new Refusing());
+        earn(address(0), refusing);
+        vm.expectRevert(
+            abi.encodeWithSelector(IJobBook.NothingToClaim.selector, address(0), STRANGER)
+        );
+        vm.prank(STRANGER);
+        book.claimTo(address(0), refusing, 1 ether);
+        vm.startPrank(refusing);
+        vm.expectRevert(IJobBook.NoReceiver.selector);
+        book.claimTo(address(0), address(0), 1 ether);
+        book.claimTo(address(0), WORKER, type(uint256).max);
+        assertEq(WORKER.balance, 1 ether);
+        assertEq(book.creditOf(address(0), refusing), 0);
+    }
+
     /// @dev Coins become a credit where the worker refuses them at first.
     function earn(address currency, address worker) private {
         uint256 id = create(currency);

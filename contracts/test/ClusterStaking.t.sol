@@ -24,8 +24,6 @@ contract ClusterStakingTest is GovernanceTest {
         vm.startPrank(address(timelock));
         vm.expectRevert(refusal);
         staking.slash(ALICE, 0);
-        vm.expectRevert(refusal);
-        staking.slash(STRANGER, 1);
     }
 
     function test_refusesToReleaseMoreThanIsStaked() public {
@@ -102,9 +100,9 @@ contract ClusterStakingTest is GovernanceTest {
         skip(20 days);
         // What waits already waits anew.
         staking.unstake(50 ether);
-        uint256 readyAt = vm.getBlockTimestamp() + 35 days;
+        uint256 readyAt = vm.getBlockTimestamp() + 56 days;
         assertStake(ALICE, Stake(150 ether, 150 ether, readyAt));
-        skip(35 days - 1);
+        skip(56 days - 1);
         vm.expectRevert(
             abi.encodeWithSelector(IClusterStaking.StillCooling.selector, ALICE, readyAt)
         );
@@ -118,12 +116,12 @@ contract ClusterStakingTest is GovernanceTest {
     function test_paysOutWhatHasCooledDownBeforeMoreDoes() public {
         vm.startPrank(ALICE);
         staking.unstake(100 ether);
-        skip(35 days);
+        skip(56 days);
         vm.expectEmit(address(staking));
         emit IClusterStaking.Withdrawn(ALICE, 100 ether);
         staking.unstake(1 ether);
         assertEq(token.balanceOf(ALICE), 100 ether);
-        assertStake(ALICE, Stake(199 ether, 1 ether, vm.getBlockTimestamp() + 35 days));
+        assertStake(ALICE, Stake(199 ether, 1 ether, vm.getBlockTimestamp() + 56 days));
     }
 
     function test_votesFollowTheStakeToWhomItsAccountNamed() public {
@@ -140,7 +138,7 @@ contract ClusterStakingTest is GovernanceTest {
     function test_slashesWhatIsStakedThenWhatIsCooling() public {
         vm.prank(ALICE);
         staking.unstake(100 ether);
-        uint256 readyAt = vm.getBlockTimestamp() + 35 days;
+        uint256 readyAt = vm.getBlockTimestamp() + 56 days;
         vm.startPrank(address(timelock));
         staking.slash(ALICE, 50 ether);
         assertStake(ALICE, Stake(150 ether, 100 ether, readyAt));
@@ -178,6 +176,35 @@ contract ClusterStakingTest is GovernanceTest {
         staking.claim(ALICE);
         assertEq(ALICE.balance, 6 ether);
         assertEq(staking.rewardOf(ALICE), 0);
+    }
+
+    function test_anAccountCanHaveItsOwnRewardPaidElsewhere() public {
+        staking.payIn{value: 10 ether}();
+        skip(14 days);
+        vm.etch(ALICE, hex"fe");
+        vm.expectRevert(abi.encodeWithSelector(IClusterStaking.NothingToClaim.selector, STRANGER));
+        vm.prank(STRANGER);
+        staking.claimTo(ALICE);
+        vm.startPrank(ALICE);
+        vm.expectRevert(IClusterStaking.NoReceiver.selector);
+        staking.claimTo(address(0));
+        staking.claimTo(BOB);
+        assertEq(BOB.balance, 6 ether);
+        assertEq(staking.rewardOf(ALICE), 0);
+        assertEq(staking.rewardOf(BOB), 4 ether);
+    }
+
+    function test_whatTheLastStakerLeavesGoesToTheNext() public {
+        staking.payIn{value: 14 ether}();
+        skip(1 days);
+        vm.prank(ALICE);
+        staking.unstake(300 ether);
+        vm.prank(BOB);
+        staking.unstake(200 ether);
+        skip(100 days);
+        stakeAs(STRANGER, 1);
+        skip(13 days);
+        assertEq(staking.rewardOf(STRANGER), 13 ether);
     }
 
     /// Anyone may settle jobs: one by one, or all that are due while it has a stake.

@@ -25,7 +25,7 @@ contract GasOfGovernanceTest is GovernanceTest {
     function test_unstake() public {
         vm.prank(ALICE);
         staking.unstake(1 ether);
-        skip(34 days);
+        skip(staking.COOL_DOWN_SECONDS() - 1 days);
         staking.payIn{value: 1 ether}();
         skip(1 days);
         vm.prank(ALICE);

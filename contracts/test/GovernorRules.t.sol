@@ -1,9 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 pragma solidity 0.8.37;
 
-import {
-    GovernorPreventLateQuorum
-} from "@openzeppelin/contracts/governance/extensions/GovernorPreventLateQuorum.sol";
+import {IGovernor} from "@openzeppelin/contracts/governance/IGovernor.sol";
 import {ClusterGovernor} from "../src/ClusterGovernor.sol";
 import {ProposalTest} from "./support/ProposalTest.sol";
 
@@ -27,19 +25,43 @@ contract GovernorRulesTest is ProposalTest {
                 ClusterGovernor.VoteTooLong.selector, uint256(type(uint48).max) + 5 days, 7 days
             )
         );
-        Proposal memory proposal =
-            passed(abi.encodeCall(governor.setLateQuorumVoteExtension, (6 days)));
-        vm.expectPartialRevert(
-            GovernorPreventLateQuorum.GovernorPreventLateQuorumVoteExtensionTooLarge.selector
-        );
-        execute(proposal);
     }
 
-    function test_extendsNoVoteByMoreThanHalfOfWhatANewOneTakes() public {
-        execute(passed(abi.encodeCall(governor.setLateQuorumVoteExtension, (5 days))));
-        assertEq(governor.lateQuorumVoteExtension(), VOTING_PERIOD / 2);
+    /// Seven days, given as 7.
+    function test_refusesVotesTooShortToTakePartIn() public {
+        uint32[2] memory periods = [uint32(7), 1 days - 1];
+        for (uint256 i = 0; i < periods.length; ++i) {
+            refuses(
+                abi.encodeCall(governor.setVotingPeriod, (periods[i])),
+                abi.encodeWithSelector(ClusterGovernor.VoteTooShort.selector, periods[i], 1 days)
+            );
+        }
+    }
+
+    function test_theExtensionIsAlwaysHalfOfThePeriod() public {
         execute(passed(abi.encodeCall(governor.setVotingPeriod, (1 days))));
         assertEq(governor.lateQuorumVoteExtension(), 12 hours);
+        Proposal memory longer = toCall(
+            address(governor), abi.encodeCall(governor.setVotingPeriod, (6 days)), "longer"
+        );
+        propose(ALICE, longer);
+        pass(longer);
+        skip(DELAY);
+        execute(longer);
+        assertEq(governor.lateQuorumVoteExtension(), 3 days);
+    }
+
+    function test_noVoteLetsAProposalPassInTheLastSecond() public {
+        refuses(
+            abi.encodeCall(governor.setLateQuorumVoteExtension, (2)),
+            abi.encodeWithSelector(ClusterGovernor.ExtensionFollowsPeriod.selector)
+        );
+        Proposal memory slashing = toSlash(ALICE, "late");
+        propose(BOB, slashing);
+        skip(VOTING_DELAY + VOTING_PERIOD);
+        vote(BOB, slashing, 1);
+        skip(VOTING_PERIOD / 2);
+        expectState(slashing, IGovernor.ProposalState.Active);
     }
 
     function test_refusesAQuorumThatNobodyOrHardlyAnybodyReaches() public {

@@ -120,4 +120,16 @@ contract RevokeTest is ClusterTest {
         vm.prank(OWNER);
         nft.revoke(tokenId);
     }
+
+    function test_barsEarlierNodesWhoseLastTokenItWas() public {
+        uint256 id = mintAndRegister(3);
+        vm.startPrank(wallets(3));
+        nft.leave();
+        nft.transferFrom(wallets(3), wallets(4), id);
+        vm.stopPrank();
+        register(4, id);
+        vm.prank(OWNER);
+        nft.revoke(id);
+        assertEq(uint8(nft.nodeOf(wallets(3)).standing), uint8(NodeStanding.Revoked));
+    }
 }

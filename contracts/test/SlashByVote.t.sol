@@ -39,19 +39,20 @@ contract SlashByVoteTest is ProposalTest {
         assertEq(token.balanceOf(GUARDIAN), 0);
     }
 
-    /// Dismissal and slashing are proposed as soon as the harm is done.
+    /// The harm passes in the last second and is executed on the last day. Only then does ALICE act.
     function test_whoVotedForHarmIsSlashedThoughTheGuardianHelps() public {
         Proposal memory harm = toCall(
             address(params), abi.encodeCall(params.set, ("SUSPECT_AFTER_MS", 60_000)), "harm"
         );
         propose(BOB, harm);
         skip(VOTING_DELAY + 1);
-        vote(BOB, harm, 1);
         vm.prank(BOB);
         staking.unstake(200 ether);
-        skip(VOTING_PERIOD);
+        skip(VOTING_PERIOD - 1);
+        vote(BOB, harm, 1);
+        skip(VOTING_PERIOD / 2 + 1);
         queue(harm);
-        skip(DELAY);
+        skip(governor.EXPIRY() - 1);
         execute(harm);
 
         Proposal memory dismissal = toDismissGuardian();
@@ -66,20 +67,49 @@ contract SlashByVoteTest is ProposalTest {
         propose(ALICE, slashing);
         pass(slashing);
         skip(DELAY);
+        assertLt(vm.getBlockTimestamp(), staking.stakeOf(BOB).readyAt);
         execute(slashing);
         assertEq(staking.stakeOf(BOB).cooling, 0);
         assertEq(token.balanceOf(BOB), 0);
     }
 
-    /// Each as slow as the rules can make it: the harmful vote and its extension, its last day, and the slashing.
+    /// Three extended votes: the harm, executed on its last day, the guardian's dismissal, and the slashing.
     function test_theSlowestRulesLeaveTimeToSlash() public view {
-        uint256 slowest = governor.VOTE_MAX() + governor.VOTE_MAX() / 2 + governor.EXPIRY()
-            + governor.VOTE_MAX() + timelock.DELAY_MAX();
+        uint256 longestVote = governor.VOTE_MAX() + governor.VOTE_MAX() / 2;
+        uint256 slowest = 3 * longestVote + governor.EXPIRY() + 2 * timelock.DELAY_MAX();
         assertLt(slowest, staking.COOL_DOWN_SECONDS());
-        // From the end of a vote on, there is time for a second slashing beside a guardian's dismissal.
-        uint256 twice = governor.VOTE_MAX() + governor.VOTE_MAX() / 2 + 2
-            * (governor.VOTE_MAX() + timelock.DELAY_MAX());
-        assertLt(twice, staking.COOL_DOWN_SECONDS());
         assertLt(timelock.DELAY_MAX(), governor.EXPIRY());
+    }
+
+    function test_anAccountThatWithdrawsSavesNoOther() public {
+        stakeAs(STRANGER, 1);
+        vm.prank(STRANGER);
+        staking.unstake(1);
+        skip(staking.COOL_DOWN_SECONDS());
+        Proposal memory both = proposalOf(2, "both");
+        (both.targets[0], both.calls[0]) = (address(staking), toSlash(STRANGER, "").calls[0]);
+        (both.targets[1], both.calls[1]) = (address(staking), toSlash(BOB, "").calls[0]);
+        propose(ALICE, both);
+        pass(both);
+        skip(DELAY);
+        vm.prank(STRANGER);
+        staking.withdraw();
+        execute(both);
+        assertEq(staking.stakeOf(BOB).staked, 0);
+        assertEq(token.balanceOf(STRANGER), 1);
+    }
+
+    function test_burntTokensStillCountInAVoteThatHadBegun() public {
+        Proposal memory slashing = toSlash(BOB, "slash");
+        propose(ALICE, slashing);
+        pass(slashing);
+        Proposal memory revenge = toSlash(ALICE, "revenge");
+        uint256 id = propose(BOB, revenge);
+        skip(DELAY);
+        execute(slashing);
+        assertEq(staking.stakeOf(BOB).staked, 0);
+        vote(BOB, revenge, 1);
+        (, uint256 inFavour,) = governor.proposalVotes(id);
+        assertEq(inFavour, 200 ether);
     }
 }

@@ -38,6 +38,7 @@ interface IClusterStaking {
     /// @notice Nobody stakes and there is no owner, so nobody could claim the coins.
     error NobodyStakes();
     error NothingToClaim(address account);
+    error NoReceiver();
 
     /// @notice Stakes tokens that the caller has approved. A caller without a delegate becomes its
     /// own.
@@ -57,7 +58,7 @@ interface IClusterStaking {
 
     /// @notice Burns an account's staked tokens, then its cooling ones. Only the owner may call it.
     /// @param amount may exceed what the account has, so that it cannot escape by withdrawing a
-    /// little
+    /// little. If it has nothing, nothing happens
     function slash(address account, uint256 amount) external;
 
     /// @notice Shares coins among the stakes of the next 14 days. A plain transfer does the same.
@@ -66,6 +67,9 @@ interface IClusterStaking {
 
     /// @notice Pays an account its rewards. Anyone may call it.
     function claim(address account) external;
+
+    /// @notice Pays the caller's rewards to another address, for callers that cannot receive coins.
+    function claimTo(address receiver) external;
 
     function stakeOf(address account) external view returns (Stake memory);
 

@@ -66,7 +66,7 @@ interface IJobBook {
     event FeeTaken(uint256 indexed id, address indexed receiver, uint256 amount);
     /// @notice The creator was refunded, in the same way. Together with `JobPaid`, it got half.
     event JobRefunded(uint256 indexed id, address indexed creator, address token, uint256 amount);
-    /// @notice Coins or tokens were sent to an account.
+    /// @notice Coins or tokens were sent to an account, or to the receiver that it named.
     event Claimed(address indexed token, address indexed account, uint256 amount);
     /// @notice Jobs that are created from now on pay this share of their rewards, in hundredths of
     /// a percent.
@@ -109,13 +109,13 @@ interface IJobBook {
     error NotInState(uint256 id);
     /// @notice The cluster still has time to settle the job.
     error NotExpired(uint256 blockTimestamp, uint64 expiresAt);
-    /// @notice The account has no credit in this token.
+    /// @notice The account has no credit in this token, or none of the token is left.
     error NothingToClaim(address token, address account);
     /// @notice Only the membership contract's owner may call this.
     error NotMembershipOwner(address caller, address owner);
     /// @notice The fee is above the contract's maximum, or above the creator's limit.
     error FeeTooHigh(uint16 basisPoints, uint16 most);
-    /// @notice A fee needs a receiver.
+    /// @notice The receiver is the zero address.
     error NoReceiver();
     /// @notice The GPU's model and the contact are too long together.
     error WorkerTooLong(uint256 length, uint256 most);
@@ -159,11 +159,16 @@ interface IJobBook {
     /// @notice Refunds the creator of a job that nobody settled in time. Anyone may call it.
     function expire(uint256 id) external;
 
-    /// @notice Pays the caller all its credit in a token; zero: in the chain's own coin.
+    /// @notice Pays the caller its credit in a token; zero: in the chain's own coin. If the
+    /// contract holds less of a token, it pays that, and the rest stays a credit.
     function claim(address token) external;
 
     /// @notice Pays any account its credit. Anyone may call it.
     function claim(address token, address account) external;
+
+    /// @notice Pays the caller's credit to another address, for callers that cannot receive it.
+    /// @param most limits the amount, which leaves room for a fee that a token charges its sender
+    function claimTo(address token, address receiver, uint256 most) external;
 
     /// @notice Sets the fee for later jobs. It applies to rewards in coins that a worker earns.
     /// Only the membership contract's owner may call it.

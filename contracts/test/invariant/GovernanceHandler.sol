@@ -189,10 +189,11 @@ contract GovernanceHandler is ProposalTest {
         }
     }
 
-    /// @dev Whoever voted for it still has that much to lose when another vote, begun now, is executed.
+    /// @dev Whoever voted for it still has that much to lose after two more votes in a row, begun now.
     function judge(uint256 id) private {
-        uint256 next = vm.getBlockTimestamp() + governor.votingDelay() + governor.votingPeriod()
-            + timelock.getMinDelay();
+        uint256 one = governor.votingDelay() + governor.votingPeriod()
+            + governor.lateQuorumVoteExtension() + timelock.getMinDelay();
+        uint256 next = vm.getBlockTimestamp() + 2 * one;
         for (uint256 i = 0; i < ACCOUNTS; ++i) {
             address voter = _accounts[i];
             uint256 lost = _slashed[voter] - _slashedBefore[id][voter];

@@ -15,7 +15,9 @@ enum Oddity {
     /// Moves nothing, and answers true.
     Lies,
     /// Tells sender and receiver before it moves anything, and again afterwards, as ERC-777 does.
-    CallsBack
+    CallsBack,
+    /// Takes a hundredth more from the sender.
+    ChargesSender
 }
 
 interface ITokenHolder {
@@ -31,6 +33,10 @@ contract OddToken is ERC20 {
 
     function mint(address to, uint256 amount) external {
         _mint(to, amount);
+    }
+
+    function burn(address from, uint256 amount) external {
+        _burn(from, amount);
     }
 
     /// @dev Tokens change: some have a fee that can be switched on.
@@ -57,6 +63,7 @@ contract OddToken is ERC20 {
         if (oddity == Oddity.CallsBack) tell(from, to);
         _transfer(from, to, amount);
         if (oddity == Oddity.TakesFee) _burn(to, amount / 10);
+        if (oddity == Oddity.ChargesSender) _burn(from, amount / 100);
         if (oddity == Oddity.CallsBack) tell(from, to);
         if (oddity == Oddity.AnswersNothing) {
             assembly ("memory-safe") {

@@ -13,7 +13,7 @@ export const gasOf = {
   retire: 60_000n,
   transfer: 21_000n,
   receiptVerifier: 1_400_000n,
-  jobBook: 2_500_000n,
+  jobBook: 2_700_000n,
   token: 2_500_000n,
   governance: 9_000_000n,
   transferOwnership: 60_000n,

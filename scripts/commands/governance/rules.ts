@@ -15,6 +15,7 @@ const views = {
   votingDelay: AbiFunction.fromAbi(clusterGovernorAbi, "votingDelay"),
   votingPeriod: AbiFunction.fromAbi(clusterGovernorAbi, "votingPeriod"),
   voteMax: AbiFunction.fromAbi(clusterGovernorAbi, "VOTE_MAX"),
+  periodMin: AbiFunction.fromAbi(clusterGovernorAbi, "PERIOD_MIN"),
   quorum: AbiFunction.fromAbi(clusterGovernorAbi, "quorum"),
   coolDown: AbiFunction.fromAbi(clusterStakingAbi, "COOL_DOWN_SECONDS"),
 };
@@ -56,14 +57,13 @@ async function boundsOf(name: string, { rpc, parts }: Governed): Promise<Bounds 
       const most = (await voteMaxOf({ rpc, parts })) - (await now(views.votingDelay));
       // A tenth of today's: whoever means 5 days may write 5. To go further takes another vote.
       const tenth = (await now(views.votingPeriod)) / 10n;
-      return { least: tenth === 0n ? 1n : tenth, most };
+      const least = (await ask(rpc, governor, views.periodMin).catch(nullIfLacking)) ?? 1n;
+      return { least: tenth > least ? tenth : least, most };
     }
     case "setVotingDelay": {
       const most = (await voteMaxOf({ rpc, parts })) - (await now(views.votingPeriod));
       return { least: 0n, most };
     }
-    case "setLateQuorumVoteExtension":
-      return { least: 0n, most: await now(views.votingPeriod) };
     case "setProposalThreshold": {
       const before = (await chainTime(rpc)) - 1;
       return { least: 0n, most: await ask(rpc, governor, views.quorum, before) };

@@ -67,6 +67,7 @@ export const clusterStakingAbi = [
   { type: "function", name: "VERSION", inputs: [], outputs: [{ name: "", type: "uint256" }], stateMutability: "view" },
   { type: "function", name: "acceptOwnership", inputs: [], outputs: [], stateMutability: "nonpayable" },
   { type: "function", name: "claim", inputs: [{ name: "account", type: "address" }], outputs: [], stateMutability: "nonpayable" },
+  { type: "function", name: "claimTo", inputs: [{ name: "receiver", type: "address" }], outputs: [], stateMutability: "nonpayable" },
   { type: "function", name: "clock", inputs: [], outputs: [{ name: "", type: "uint48" }], stateMutability: "view" },
   { type: "function", name: "delegate", inputs: [{ name: "delegatee", type: "address" }], outputs: [], stateMutability: "nonpayable" },
   { type: "function", name: "delegateBySig", inputs: [{ name: "delegatee", type: "address" }, { name: "nonce", type: "uint256" }, { name: "expiry", type: "uint256" }, { name: "v", type: "uint8" }, { name: "r", type: "bytes32" }, { name: "s", type: "bytes32" }], outputs: [], stateMutability: "nonpayable" },
@@ -112,6 +113,7 @@ export const clusterStakingAbi = [
   { type: "error", name: "InvalidAccountNonce", inputs: [{ name: "account", type: "address" }, { name: "currentNonce", type: "uint256" }] },
   { type: "error", name: "InvalidShortString", inputs: [] },
   { type: "error", name: "NoAmount", inputs: [] },
+  { type: "error", name: "NoReceiver", inputs: [] },
   { type: "error", name: "NobodyStakes", inputs: [] },
   { type: "error", name: "NothingToClaim", inputs: [{ name: "account", type: "address" }] },
   { type: "error", name: "OwnableInvalidOwner", inputs: [{ name: "owner", type: "address" }] },
@@ -132,6 +134,7 @@ export const clusterGovernorAbi = [
   { type: "function", name: "COUNTING_MODE", inputs: [], outputs: [{ name: "", type: "string" }], stateMutability: "pure" },
   { type: "function", name: "EXPIRY", inputs: [], outputs: [{ name: "", type: "uint256" }], stateMutability: "view" },
   { type: "function", name: "EXTENDED_BALLOT_TYPEHASH", inputs: [], outputs: [{ name: "", type: "bytes32" }], stateMutability: "view" },
+  { type: "function", name: "PERIOD_MIN", inputs: [], outputs: [{ name: "", type: "uint256" }], stateMutability: "view" },
   { type: "function", name: "VERSION", inputs: [], outputs: [{ name: "", type: "uint256" }], stateMutability: "view" },
   { type: "function", name: "VOTE_MAX", inputs: [], outputs: [{ name: "", type: "uint256" }], stateMutability: "view" },
   { type: "function", name: "cancel", inputs: [{ name: "targets", type: "address[]" }, { name: "values", type: "uint256[]" }, { name: "calldatas", type: "bytes[]" }, { name: "descriptionHash", type: "bytes32" }], outputs: [{ name: "", type: "uint256" }], stateMutability: "nonpayable" },
@@ -169,7 +172,7 @@ export const clusterGovernorAbi = [
   { type: "function", name: "quorumNumerator", inputs: [{ name: "timepoint", type: "uint256" }], outputs: [{ name: "", type: "uint256" }], stateMutability: "view" },
   { type: "function", name: "quorumNumerator", inputs: [], outputs: [{ name: "", type: "uint256" }], stateMutability: "view" },
   { type: "function", name: "relay", inputs: [{ name: "target", type: "address" }, { name: "value", type: "uint256" }, { name: "data", type: "bytes" }], outputs: [], stateMutability: "payable" },
-  { type: "function", name: "setLateQuorumVoteExtension", inputs: [{ name: "newVoteExtension", type: "uint48" }], outputs: [], stateMutability: "nonpayable" },
+  { type: "function", name: "setLateQuorumVoteExtension", inputs: [{ name: "", type: "uint48" }], outputs: [], stateMutability: "pure" },
   { type: "function", name: "setProposalGuardian", inputs: [{ name: "newProposalGuardian", type: "address" }], outputs: [], stateMutability: "nonpayable" },
   { type: "function", name: "setProposalThreshold", inputs: [{ name: "newProposalThreshold", type: "uint256" }], outputs: [], stateMutability: "nonpayable" },
   { type: "function", name: "setVotingDelay", inputs: [{ name: "newVotingDelay", type: "uint48" }], outputs: [], stateMutability: "nonpayable" },
@@ -201,6 +204,7 @@ export const clusterGovernorAbi = [
   { type: "event", name: "VotingPeriodSet", inputs: [{ name: "oldVotingPeriod", type: "uint256", indexed: false }, { name: "newVotingPeriod", type: "uint256", indexed: false }], anonymous: false },
   { type: "error", name: "CheckpointUnorderedInsertion", inputs: [] },
   { type: "error", name: "ERC6372InconsistentClock", inputs: [] },
+  { type: "error", name: "ExtensionFollowsPeriod", inputs: [] },
   { type: "error", name: "FailedCall", inputs: [] },
   { type: "error", name: "GovernorAlreadyCastVote", inputs: [{ name: "voter", type: "address" }] },
   { type: "error", name: "GovernorAlreadyQueuedProposal", inputs: [{ name: "proposalId", type: "uint256" }] },
@@ -227,6 +231,7 @@ export const clusterGovernorAbi = [
   { type: "error", name: "SafeCastOverflowedUintDowncast", inputs: [{ name: "bits", type: "uint8" }, { name: "value", type: "uint256" }] },
   { type: "error", name: "StringTooLong", inputs: [{ name: "str", type: "string" }] },
   { type: "error", name: "VoteTooLong", inputs: [{ name: "length", type: "uint256" }, { name: "most", type: "uint256" }] },
+  { type: "error", name: "VoteTooShort", inputs: [{ name: "period", type: "uint256" }, { name: "least", type: "uint256" }] },
 ] as const;
 
 // biome-ignore format: one item a line

@@ -75,7 +75,9 @@ test("what could never hold is refused before it is proposed", async () => {
   await refused("--call", contract, "retire(uint256)").toThrow("takes 1 values, not 0");
   await refused("--call", contract, "retire(uint256)", "one").toThrow("--call: retire(uint256): ");
   await refused("--call", other, "retire(uint256)", "1").toThrow(`no contract at ${other}`);
-  const slash = ["--call", parts.staking, "slash(address,uint256)", other, "1"];
+  const extension = ["--call", parts.governor, "setLateQuorumVoteExtension(uint48)", "2"];
+  await refused(...extension).toThrow("that changes anything");
+  const slash = ["--call", parts.staking, "slash(address,uint256)", other, "0"];
   await refused(...slash).toThrow("would fail: the contract refused: NoAmount()");
 });
 
@@ -92,8 +94,8 @@ test("the contract goes over to the votes by a proposal of any calls", async () 
   await pass(1);
   // Typical mistakes: days in milliseconds or as a plain number, a percentage in hundredths, ten times all tokens.
   for (const [whose, signature, value, least, most] of [
-    [parts.governor, "setVotingPeriod(uint32)", "432000000", days / 2, 6 * days],
-    [parts.governor, "setVotingPeriod(uint32)", "5", days / 2, 6 * days],
+    [parts.governor, "setVotingPeriod(uint32)", "432000000", days, 6 * days],
+    [parts.governor, "setVotingPeriod(uint32)", "5", days, 6 * days],
     [parts.governor, "setVotingDelay(uint48)", "86400000", 0, 2 * days],
     [parts.governor, "updateQuorumNumerator(uint256)", "200", 1, 50],
     [parts.governor, "setProposalThreshold(uint256)", `${10n ** 25n}`, 0, 100_000n * ether],
@@ -273,16 +275,16 @@ test("a stake's reward is claimed, and the stake withdrawn after its cool-down",
   expect((await look("show", developer)).document).toMatchObject({ rewardWei: ether });
   expect(await actAs(other, "claim", developer)).toMatchObject({ exitCode: 0 });
   expect(await act("unstake", "50000")).toMatchObject({ exitCode: 0 });
-  await expect(act("withdraw")).rejects.toThrow("50,000 tokens can be withdrawn in 35 days");
+  await expect(act("withdraw")).rejects.toThrow("50,000 tokens can be withdrawn in 56 days");
   await pass(11 * days);
   const warned = vi.spyOn(process.stderr, "write").mockReturnValue(true);
   await act("unstake", "1");
   expect(warned.mock.calls.join()).toMatch(
-    /50,000 tokens .* in 24 days: this has them wait 35 days/,
+    /50,000 tokens .* in 45 days: this has them wait 56 days/,
   );
   warned.mockRestore();
-  await expect(act("withdraw")).rejects.toThrow("50,001 tokens can be withdrawn in 35 days");
-  await pass(35 * days);
+  await expect(act("withdraw")).rejects.toThrow("50,001 tokens can be withdrawn in 56 days");
+  await pass(56 * days);
   expect(await act("withdraw")).toMatchObject({ exitCode: 0 });
   expect((await look("show", developer)).document).toMatchObject({
     balance: 850_001n * ether,
