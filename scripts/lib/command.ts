@@ -71,7 +71,7 @@ export function newCommand({ name, description, examples, notes, ends }: About):
     ...(notes === undefined ? [] : [notes.trim(), ""]),
     "Examples:",
     ...examples.map(
-      ([usage, effect]) => `  dstack-cluster ${usage.padEnd(exampleWidth)} ${effect}`,
+      ([usage, effect]) => `  dstack-cluster ${`${usage} `.padEnd(exampleWidth)} ${effect}`,
     ),
     "",
     `Exit code: 0 ${done}, 1 ${notDone}, 2 wrong usage.`,

@@ -27,6 +27,7 @@ const advice = /; if the root CA is installed locally, .*$/;
 const systemErrors: Readonly<Record<string, string>> = {
   EACCES: "it may not be opened; expected one that this user may read and write",
   EPERM: "this is not permitted; expected to be run by the same user as before",
+  EEXIST: "it exists already; expected a name that is not taken",
   EISDIR: "it is a folder; expected a file",
   ENOENT: "there is no such file or folder",
   ENOSPC: "the disk is full",

@@ -12,7 +12,7 @@ export async function confirm(
   option = "--yes, to send without asking",
 ): Promise<boolean> {
   if (!process.stdin.isTTY) {
-    throw new UsageError(`no terminal is there to ask at: expected ${option}`);
+    throw new UsageError(`cannot ask without a terminal: expected ${option}`);
   }
   const terminal = createInterface({ input: process.stdin, output: screen() });
   const answer = await new Promise<string>((resolve) => {

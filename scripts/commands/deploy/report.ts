@@ -77,14 +77,14 @@ export function nextText(after: After): string {
     membership.mandate === 0
       ? "it begins once its first members have registered"
       : `check it: npx dstack-cluster verify ${contract} --rpc …`;
-  const waiting = Object.values(members).some((wallet) => wallet === null);
+  const waiting = Object.keys(members).find((name) => members[name] === null);
   return [
     "",
     `The cluster's contract, and its app id, is ${contract}; ${cluster}.`,
     ...(deployment.jobBook ? [`Rewards for jobs are held by ${contracts.jobBook}.`] : []),
     ...governanceText(after, membership),
     ...columns(rows).map((row) => `  ${row}`),
-    ...(waiting ? startText(dir) : []),
+    ...(waiting === undefined ? [] : startText(dir, waiting)),
   ].join("\n");
 }
 
@@ -97,9 +97,10 @@ const standingText = {
   revoked: "revoked",
 } as const;
 
-const startText = (dir: string) => [
-  `Look through ${dir}/node1.env and the others, and start their CVMs: sh ${dir}/vmm.sh node1`,
-  "(phala.sh on Phala Cloud). Then run this again, with each one's instance id: --member node1=…",
+const startText = (dir: string, name: string) => [
+  `Look through ${dir}/${name}.env, and start its CVM: sh ${dir}/vmm.sh ${name}`,
+  "(on Phala Cloud's chains there is phala.sh too). Do so for each member without a wallet.",
+  `Then run this again, with each one's instance id: --member ${name}=…`,
 ];
 
 /** Shows four significant digits. */

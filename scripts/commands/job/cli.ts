@@ -162,7 +162,7 @@ function addPost(job: Command, decide: (task: Task) => void): void {
     )
     .option(
       "--review <hours>",
-      "to look at its result in; then silence pays for it",
+      "to dispute its result; after that it is paid",
       (text) => wholeNumber(text, 1, 720),
       1,
     )
@@ -173,7 +173,7 @@ function addPost(job: Command, decide: (task: Task) => void): void {
       1,
     )
     .addOption(
-      new Option("--tier <name>", "begun with within a minute, ten minutes, or a day")
+      new Option("--tier <name>", "how soon it should start: in a minute, ten minutes, or a day")
         .choices(tier.options)
         .default("standard"),
     )

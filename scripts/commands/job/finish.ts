@@ -42,7 +42,9 @@ export async function finish(
   const proof = await proven(market, `dstack-cluster/jobs/settlements/${place}`);
   const { held } = JSON.parse(proof) as { held: { value: { base64: string } } | null };
   if (held === null)
-    throw new Error(`${id} is not decided yet: expected it to be confirmed or over`);
+    throw new Error(
+      `${id} is not decided yet: expected it to be confirmed or over; "job confirm ${id}" accepts its result`,
+    );
   const text = Buffer.from(held.value.base64, "base64").toString("utf8");
   const { outcome, worker = null } = JSON.parse(text) as {
     readonly outcome: Settled["outcome"];

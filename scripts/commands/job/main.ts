@@ -5,7 +5,7 @@ import { callOff } from "./cancel.ts";
 import { parseJobOptions, type Task } from "./cli.ts";
 import { finish } from "./finish.ts";
 import { openJobs, openToLook } from "./open.ts";
-import { type Parts, post } from "./post.ts";
+import { filesOf, type Parts, post } from "./post.ts";
 import { createReputationBook } from "./reputation.ts";
 import { look, textOf } from "./show.ts";
 
@@ -15,6 +15,8 @@ export async function main(args: readonly string[]): Promise<Result> {
     const looked = await look(await openToLook(where), task);
     return { exitCode: exitCodes.done, document: looked, text: textOf(looked) };
   }
+  // No key is made or funded for a job whose files are refused.
+  if (task.kind === "post") await filesOf(task.wanted);
   return { exitCode: exitCodes.done, ...(await carryOut(await openJobs(where), task)) };
 }
 
@@ -28,7 +30,7 @@ async function carryOut(
       const posted = await post(parts, task.wanted, say);
       const text =
         `${posted.id} waits for a worker. Once its result is there, you can look at it for ${task.wanted.review} h: ` +
-        "after that, silence pays.";
+        "after that it is paid, unless you have disputed it.";
       return { document: posted, text };
     }
     case "confirm": {

@@ -103,7 +103,8 @@ type Files = {
   readonly inputs: readonly string[];
 };
 
-async function filesOf({ module: program, inputs: names }: Wanted): Promise<Files> {
+/** @throws UsageError */
+export async function filesOf({ module: program, inputs: names }: Wanted): Promise<Files> {
   const all = new Map<string, Uint8Array>();
   async function add(option: string, file: string): Promise<string> {
     const bytes = await readFile(file).catch((error: unknown) => {

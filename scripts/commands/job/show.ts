@@ -110,7 +110,7 @@ function nextOf({ id, kind, status, endsAt, chain, lastError, failedBy = [] }: S
       return `it waits for a worker${other}, and can be handed in ${until}`;
     }
     case "submitted":
-      return `look at the result ${until}; then silence pays`;
+      return `look at the result ${until}; then it is paid unless you dispute it`;
     case "disputed":
       return `an arbiter can decide ${until}; then its worker and creator have half of the reward each`;
     case "confirmed":

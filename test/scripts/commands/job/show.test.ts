@@ -53,7 +53,7 @@ test("a creator is told who has the job, what it printed, and until when to look
   const text = textOf(await look(marketWith(shown, "7 words\n", own), { id: "c1" }));
   expect(text.split("\n")).toEqual([
     "c1",
-    "state     submitted: look at the result until 2001-09-09T01:46:40.000Z; then silence pays",
+    "state     submitted: look at the result until 2001-09-09T01:46:40.000Z; then it is paid unless you dispute it",
     "worker    0xa",
     "progress  100 %",
     "reward    0.5",
