@@ -85,8 +85,8 @@ test.each(versions)(
     } finally {
       await run(dstackCluster, "stop");
     }
-    const disk = `cluster-${version}/node1`;
-    await run(dstackCluster, "store", "save", `${version}.jsonl`, "--from", disk);
+    const fromDisk = ["--from", `cluster-${version}`, "--prefix", "dstack-cluster/counter"];
+    await run(dstackCluster, "store", "save", `${version}.jsonl`, ...fromDisk);
     const saved = await readFile(join(folder, `${version}.jsonl`), "utf8");
     expect(saved).toContain(btoa("dstack-cluster/counter"));
   },

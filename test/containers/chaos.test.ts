@@ -71,7 +71,7 @@ test("a second container of a member goes on from a copy of its disk, and ends f
   expect((await cluster.look()).nodes[0]?.marks).toEqual([]);
   const [log] = readdirSync(join(dataDir, "cluster", "logs"));
   expect(readFileSync(join(dataDir, "cluster", "logs", log ?? ""), "utf8")).toContain(
-    "this boot counts once it has rejoined",
+    "the disk was read",
   );
   await allServe();
 });
