@@ -61,7 +61,12 @@ if (results.length > outputMax.files || byteCount > outputMax.bytes) {
     `/output has ${results.length} files, ${byteCount} bytes: expected at most ${most}`,
   );
 }
-for (const [path, { data }] of results) {
-  await mkdir(dirname(join(outputFolder, path)), { recursive: true });
-  await writeFile(join(outputFolder, path), data);
+const withResults = new Set();
+for (const [path] of results) {
+  for (let up = dirname(path); up !== "." && !withResults.has(up); up = dirname(up))
+    withResults.add(up);
 }
+// A folder's name is shorter than those below it, so each is made before its children.
+for (const path of [...withResults].sort((a, b) => a.length - b.length))
+  await mkdir(join(outputFolder, path));
+for (const [path, { data }] of results) await writeFile(join(outputFolder, path), data);

@@ -186,7 +186,7 @@ test("a page of the log shows what an increment came to, as the first release di
   expect([...pageFor(false).entries][0]).not.toHaveProperty("result");
 });
 
-test("the state is captured after few entries as well, if they are large", () => {
+test("the state is captured after few entries as well, if they are large", async () => {
   const { replicated, commit } = open();
   const bytes = new Uint8Array(16 * 1_024 * 1_024);
   const large = entries(Array<Body>(5).fill(mark)).map((entry) => ({ ...entry, bytes }));
@@ -197,5 +197,5 @@ test("the state is captured after few entries as well, if they are large", () =>
   commit(large.slice(3));
   capture();
   capture();
-  expect(captured).toEqual([5]);
+  await expect.poll(() => captured).toEqual([5]);
 });

@@ -31,8 +31,8 @@ export type Guarded = {
 const answerMsMax = 2_000;
 const startMsMax = 30_000;
 const lookMs = 100;
-/** Enough for a program that lists containers. */
-export const flags = ["--max-old-space-size=32", "--max-semi-space-size=1"];
+/** Enough for the engine's longest list of containers, as text and parsed, beside what is left of the last one. */
+export const flags = ["--max-old-space-size=80", "--max-semi-space-size=1"];
 const libraries = ["/lib", "/lib64", "/usr"];
 
 type Needs = {
