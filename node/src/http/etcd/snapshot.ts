@@ -6,6 +6,7 @@ import { createHash } from "node:crypto";
 import { EtcdError } from "../../commands/etcd/errors.ts";
 import { snapshotResponse } from "../../commands/etcd/maintenanceSchema.ts";
 import { create, type ValueOf } from "../../commands/etcd/message.ts";
+import { clientWork } from "../../runtime/lib/clientWork.ts";
 import type { StoreCopy } from "../../runtime/service.ts";
 import { bytesOf } from "../../store/bytes.ts";
 import { nodeSignalOf } from "./callSignal.ts";
@@ -35,8 +36,12 @@ export function snapshot(
     const header = headerOf(call, copy.revision);
     for (const { blob, remaining_bytes } of piecesOf(copy)) {
       drained = Promise.withResolvers();
-      const message = { header, remaining_bytes, blob: bytesOf(blob.toString("latin1")) };
-      if (!answers.send(create(snapshotResponse, message))) await untilDrained();
+      // A fast client takes each piece at once, and would otherwise get them all in one turn of the event loop.
+      const isTaken = await clientWork.run(() => {
+        const message = { header, remaining_bytes, blob: bytesOf(blob.toString("latin1")) };
+        return answers.send(create(snapshotResponse, message));
+      });
+      if (!isTaken && !call.signal.aborted) await untilDrained();
       if (call.signal.aborted) return;
     }
     answers.end();
