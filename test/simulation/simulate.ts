@@ -1,4 +1,12 @@
-/** Runs one scenario to its end: faults, repair, recovery, and a check of what clients saw. */
+/**
+ * Runs one scenario to its end: faults, repair, recovery, and a check of what clients saw.
+ *
+ * - `scenario.ts`, `faults/plan.ts`: what a seed stands for.
+ * - `world/`: what members live in. `process/`: one boot of a member.
+ * - `oracle/`: what must hold after every step, and how a run must end.
+ * - `stage.ts`: a world that is played by hand. `schedules/`: schedules that seeds rarely hit.
+ * - `scripts/commands/chaos/judge/`: checks what clients saw, for `chaos` too.
+ */
 import {
   type CounterInput,
   counterModel,
