@@ -76,3 +76,14 @@ test("keys may change between two steps: those of the revision are told", () => 
   expect(kvs).toHaveLength(3_000);
   expect(new Set(kvs.map(({ value }) => value))).toEqual(new Set(["old"]));
 });
+
+test("an answer beyond 2,000 MiB is refused, and can be read a part at a time", () => {
+  // All keys share one text, so this takes little memory.
+  const data = spaceOf(Array<string>(2_001).fill("x".repeat(1_048_576)));
+  const reading = { data, revision: data.revision, compacted: 0 };
+  const all = create(rangeRequest, { key: keyOf(0), range_end: bytesOf("\0") });
+  expect(() => finish(range(reading, all))).toThrow("at most 2000 MiB; ask for fewer keys");
+  expect(finish(range(reading, { ...all, keys_only: true })).kvs).toHaveLength(2_001);
+  const { kvs, more } = finish(range(reading, { ...all, limit: 1_999 }));
+  expect([kvs.length, more]).toEqual([1_999, true]);
+});
