@@ -1,5 +1,6 @@
 /** Sums of all rewards. Anyone can create any number of tokens, so each has a row, and an event changes one. */
 import { type QueryContext, type TimerContext, table, value, z } from "../../framework/service.ts";
+import type { Rows } from "../../framework/tables.ts";
 import { isFinal } from "./lifecycle.ts";
 import { type Happening, type Job, kept } from "./schema.ts";
 
@@ -57,15 +58,33 @@ function movedBy({ event, to }: Happening, { chain }: Job): Moved | null {
 }
 
 /** The sums by outcome and token: for the chain's own coin, and the first other tokens. */
-export function amountsOf({
-  amounts,
-  shownTokens,
-}: Pick<QueryContext<Kept, unknown, unknown>, keyof Kept>) {
-  const rows = (shownTokens.get() ?? [coin]).flatMap((token) => {
-    const amount = amounts.get(token);
-    return amount === undefined ? [] : [{ token, amount }];
+export function amountsOf(c: Pick<QueryContext<Kept, unknown, unknown>, keyof Kept> & Jobs) {
+  const missing = takenBack(c);
+  const rows = (c.shownTokens.get() ?? [coin]).flatMap((token) => {
+    const sums = c.amounts.get(token);
+    if (sums === undefined) return [];
+    const escrowed = String(BigInt(sums.escrowed) - (missing.get(token) ?? 0n));
+    return [{ token, amount: { ...sums, escrowed } }];
   });
   const each = (column: keyof Row) =>
     Object.fromEntries(rows.map(({ token, amount }) => [token, amount[column]]));
   return { escrowed: each("escrowed"), paid: each("paid"), refunded: each("refunded") };
+}
+
+type Jobs = { readonly jobs: Rows<Job>; readonly lookup: Rows<string> };
+
+/**
+ * By token: the rewards of undecided jobs whose funding the chain took back. The stored sums include them until the
+ * job ends, as members of earlier releases expect.
+ */
+function takenBack({ jobs, lookup }: Jobs): ReadonlyMap<string, bigint> {
+  const sums = new Map<string, bigint>();
+  for (const [, id] of lookup.entries("takenBack/")) {
+    const job = jobs.get(id);
+    // A leader of an earlier release does not update this index.
+    if (job?.chain?.isTakenBack !== true || isFinal(job)) continue;
+    const token = job.token ?? coin;
+    sums.set(token, (sums.get(token) ?? 0n) + BigInt(job.reward));
+  }
+  return sums;
 }

@@ -32,6 +32,7 @@ import {
   lookup,
   settlements,
 } from "./schema.ts";
+import { strategies } from "./strategy.ts";
 import { counted, noTotals, totals } from "./totals.ts";
 
 export const books = {
@@ -52,6 +53,7 @@ export const books = {
   ...amounts,
   capacity,
   nextLook: nextPlanning,
+  strategies,
 };
 export type Books = Omit<TimerContext<typeof books, unknown>, "input">;
 
@@ -80,7 +82,8 @@ export function happen(c: Books, job: Job, event: Event, by: string | null): Job
   if (event.kind === "lost" && job.status === "assigned") notePassed(c, job);
   if (event.kind === "claimed" && job.status === "assigned") noteTaken(c, job);
   if (isFinal(changed)) settle(c, changed);
-  return write(c, job, changed, { event: event.kind, by });
+  const reason = event.kind === "offered" ? event.reason : undefined;
+  return write(c, job, changed, { event: event.kind, by, reason });
 }
 
 function notePassed({ workers, now }: Books, { worker: address }: Job): void {
@@ -102,7 +105,7 @@ export function write(
   c: Books,
   before: Job | null,
   job: Job,
-  { event, by }: Pick<Happening, "event" | "by">,
+  { event, by, reason }: Pick<Happening, "event" | "by" | "reason">,
 ): Job {
   const row: Happening = {
     from: before?.status ?? null,
@@ -113,6 +116,7 @@ export function write(
     worker: before?.worker ?? job.worker,
     attempt: job.attempt,
     error: job.lastError,
+    ...(reason !== undefined && { reason }),
     atMs: c.now,
   };
   const written = { ...job, events: job.events + 1 };
@@ -157,6 +161,7 @@ function placesOf(job: Job): readonly string[] {
     ...(isFinal(job) && job.chain?.closedIn === null && !job.chain.isTakenBack
       ? [`unsettled/${nth}`]
       : []),
+    ...(job.chain?.isTakenBack && !isFinal(job) ? [`takenBack/${nth}`] : []),
     ...(isPlannable(job) ? [`waiting/${bucketOf(job.number)}/${nth}`] : []),
     ...(isFinal(job)
       ? []

@@ -16,8 +16,9 @@ import { change, createdBy, findJob, moved, workerAt } from "./findJob.ts";
 import { leaseMs } from "./lifecycle.ts";
 import { envFor, envRoute } from "./openEnv.ts";
 import { availableTo, lookAtAll, placeOpen, planned, whyNot } from "./placement.ts";
-import { planningTimer } from "./planning.ts";
+import { planningTimer, planSoon } from "./planning.ts";
 import { cid, complete, description } from "./schema.ts";
+import { choices, choicesIn, strategy } from "./strategy.ts";
 import { noTotals, overview, overviewOf } from "./totals.ts";
 import { listed, newsOf, page, queueOf, viewOf, wanted } from "./views.ts";
 import { claim, heartbeat, heldBy } from "./workerCalls.ts";
@@ -101,7 +102,7 @@ export const jobs = base
       about: "a dry run: which worker would get which job under another strategy",
       body: z
         .strictObject({
-          strategy: z.enum(["spread", "binpack", "trust", "cost", "pareto"]).optional(),
+          strategy: strategy.optional(),
           weights: z.partialRecord(z.enum(["latency", "load", "trust", "cost"]), z.number()),
           seed: z.int().optional(),
         })
@@ -109,6 +110,26 @@ export const jobs = base
         .default({}),
     },
     (c) => planned(c, c.body),
+  )
+  .query(
+    "GET /api/v1/placement",
+    { open, about: "the strategies that an operator chose; null for none", returns: choices },
+    (c) => choicesIn(c),
+  )
+  .command(
+    "PUT /api/v1/placement",
+    {
+      about: "chooses how jobs or containers are placed from now on; null takes a choice back",
+      body: z.strictObject(choices.shape).partial(),
+      returns: choices,
+    },
+    (c) => {
+      const before = choicesIn(c);
+      const { jobs = before.jobs, containers = before.containers } = c.body;
+      c.strategies.set({ jobs, containers });
+      planSoon(c);
+      return choicesIn(c);
+    },
   )
   .query("GET /api/v1/jobs/:id", { open, about: "one job" }, (c) =>
     viewOf(c, c.jobs.get(c.params.id) ?? c.refuse(404, "job.unknown")),

@@ -10,7 +10,7 @@ import type { Job, Status } from "./schema.ts";
 
 export type Event =
   /** The plan or the creator has offered it to a worker. */
-  | { readonly kind: "offered"; readonly worker: string }
+  | { readonly kind: "offered"; readonly worker: string; readonly reason?: string }
   | {
       readonly kind: "claimed";
       readonly worker: string;
@@ -137,6 +137,15 @@ export function isFinal({ status }: Pick<Job, "status">): boolean {
 /** Workers that failed at it, or have submitted a result. */
 export function hadTurn({ failedBy, answers }: Job): readonly string[] {
   return [...failedBy, ...answers.map(({ worker }) => worker)];
+}
+
+/** Workers that get no further offer, even if nobody else can do the job. */
+export function usedUp({ failedBy, passedBy, answers }: Job): readonly string[] {
+  const turns = Map.groupBy([...failedBy, ...passedBy], (worker) => worker);
+  const tooOften = [...turns].flatMap(([worker, { length }]) =>
+    length >= attemptsMax ? [worker] : [],
+  );
+  return [...tooOften, ...answers.map(({ worker }) => worker)];
 }
 
 /** The worker that may claim the job once more, though it gets no offer: it may only have restarted. */

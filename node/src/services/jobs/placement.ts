@@ -1,14 +1,23 @@
 /** Offers open jobs to workers by the plan, and ends overdue jobs. One timer serves all jobs. */
 import type { Rows } from "../../framework/tables.ts";
 import { isProven, type Worker } from "../workers/schema.ts";
-import { type Books, catchUp, happen, momentOf } from "./books.ts";
-import { hadTurn, mayRetake } from "./lifecycle.ts";
-import { type Worker as Host, type Options, type Plan, type Job as Planned, plan } from "./plan.ts";
+import { type Books, catchUp, digits, happen, momentOf } from "./books.ts";
+import { hadTurn, mayRetake, usedUp } from "./lifecycle.ts";
+import { isAnyAble } from "./plan/requirements.ts";
+import {
+  type Worker as Host,
+  type Options,
+  type Plan,
+  type Job as Planned,
+  plan,
+  reasonFor,
+} from "./plan.ts";
 import { planSoon } from "./planning.ts";
 import type { Job } from "./schema.ts";
+import { strategyFor, type WithStrategies } from "./strategy.ts";
 
 /** The tables that a plan needs, for commands and queries alike. */
-export type PlanTables = {
+export type PlanTables = WithStrategies & {
   readonly jobs: Rows<Job>;
   readonly lookup: Rows<string>;
   readonly workers: Rows<Worker>;
@@ -26,6 +35,8 @@ const seenMax = 2_000;
 const passedOverMs = 600_000;
 /** Pause before the next jobs have their turn. */
 const turnMs = 2_000;
+/** A job goes back to a worker that had its turn after this time for each turn so far. Others may come meanwhile. */
+const againMs = 10_000;
 
 /**
  * Ends overdue jobs. Called by the timer.
@@ -45,13 +56,17 @@ export function lookAtAll(c: Books, dueMs: number): boolean {
 /** Offers open jobs to workers. */
 export function placeOpen(c: Books): void {
   const openCount = c.totals.get()?.byStatus.open ?? 0;
-  for (const { job, worker } of planned(c, {}).assignments) {
-    const open = c.jobs.get(job);
+  const chosen = planned(c, {});
+  for (const assignment of chosen.assignments) {
+    const { job, worker } = assignment;
+    const open = jobAt(c, job);
     // An unproven worker gets only one job at a time, so this checks again after each offer.
     const known = c.workers.get(worker);
-    if (open === undefined || known === undefined || whyNot(c, known, open) !== null) continue;
-    happen(c, open, { kind: "offered", worker }, null);
+    if (known === undefined || whyNot(c, known, open, usedUp(open)) !== null) continue;
+    happen(c, open, { kind: "offered", worker, reason: reasonFor(chosen, assignment) }, null);
   }
+  const pauses = chosen.waiting.map(({ job }) => pauseLeftMs(c, jobAt(c, job)));
+  if (pauses.some((ms) => ms > 0)) planSoon(c, Math.min(...pauses.filter((ms) => ms > 0)));
   if (openCount > plannedMax.jobs) planSoon(c, turnMs);
 }
 
@@ -89,31 +104,45 @@ function untilNextMs(c: Books): number | null {
 const dueIn = (place: string): number => Number(place.split("/")[1]);
 
 /** The plan for all waiting jobs, as things are now. */
-export function planned(c: PlanTables & { readonly now: number }, options: Options): Plan {
-  const waiting = plannable(c, ({ passedBy, failedBy }) => [...passedBy, ...failedBy]);
-  if (waiting.length === 0) return { assignments: [], waiting: [], front: 1 };
-  const { first = [], last = [] } = Object.groupBy(hostsFor(c, waiting), ({ passedMs }) =>
+export function planned(c: Books, given: Options): Plan {
+  const options = { ...given, strategy: given.strategy ?? strategyFor(c, "jobs") };
+  const open = plannable(c, (job) => [...hadTurn(job), ...job.passedBy]);
+  if (open.length === 0) return plan([], [], options);
+  const { first = [], last = [] } = Object.groupBy(hostsFor(c, open), ({ passedMs }) =>
     passedMs !== null && c.now < passedMs + passedOverMs ? "last" : "first",
   );
-  const planFor = (workers: readonly Worker[], planned: readonly Planned[]) =>
-    plan(
-      workers.map((worker) => hostOf(c, worker)),
-      planned,
-      options,
-    );
-  if (first.length === 0) return planFor(last, waiting);
-  const before = planFor(first, waiting);
+  const firstHosts = first.map((worker) => hostOf(c, worker));
+  const lastHosts = last.map((worker) => hostOf(c, worker));
+  const waiting = open.map((job) => withSecondTurns(c, job, [...firstHosts, ...lastHosts]));
+  if (first.length === 0) return plan(lastHosts, waiting, options);
+  const before = plan(firstHosts, waiting, options);
   const left = new Set(before.waiting.map(({ job }) => job));
-  const after = planFor(
-    last,
+  const after = plan(
+    lastHosts,
     waiting.filter(({ id }) => left.has(id)),
+    options,
   );
   const isLeft = new Set(after.waiting.map(({ job }) => job));
   return {
+    strategy: before.strategy,
     assignments: [...before.assignments, ...after.assignments],
     waiting: before.waiting.filter(({ job }) => isLeft.has(job)),
     front: before.front,
   };
+}
+
+/** If only workers that had their turn can do the job, it goes back to them after a pause. */
+function withSecondTurns(c: Books, wanted: Planned, hosts: readonly Host[]): Planned {
+  if (wanted.avoid.length === 0 || isAnyAble(wanted, hosts)) return wanted;
+  const job = jobAt(c, wanted.id);
+  return pauseLeftMs(c, job) > 0 ? wanted : { ...wanted, avoid: usedUp(job) };
+}
+
+function pauseLeftMs(c: Books, { id, events, failedBy, passedBy }: Job): number {
+  const turns = Math.min(failedBy.length + passedBy.length, 6);
+  if (turns === 0) return 0;
+  const openedMs = c.history.get(`${id}/${digits(events, 6)}`)?.atMs ?? 0;
+  return openedMs + turns * againMs - c.now;
 }
 
 function hostsFor(c: PlanTables, waiting: readonly Planned[]): readonly Worker[] {
@@ -167,27 +196,35 @@ function wantedOf<Row>(
   return { found, isWhole: true };
 }
 
-/** The jobs that are offered to a worker, followed by others that it could claim. */
+/** The jobs that are offered to a worker, followed by others that it could claim if no strategy is chosen. */
 export function availableTo(c: PlanTables, worker: Worker): readonly Job[] {
   const held = [...c.lookup.entries(`held/${worker.address}/`)].map(([, id]) => jobAt(c, id));
   const offered = held.filter(({ status }) => status === "assigned");
-  const { assignments } = plan(
-    [hostOf(c, worker)],
-    plannable(c, () => []),
-  );
+  if (strategyFor(c, "jobs") !== undefined) return offered;
+  const { assignments } = plan([hostOf(c, worker)], plannable(c, barredFrom));
   return [...offered, ...assignments.map(({ job }) => jobAt(c, job))];
 }
 
 /** Checks by the plan's rules whether the worker could have the job now. @returns why not; null if it could */
-export function whyNot(c: PlanTables, worker: Worker, job: Job): string | null {
+export function whyNot(
+  c: PlanTables,
+  worker: Worker,
+  job: Job,
+  avoid = barredFrom(job),
+): string | null {
   if (job.paused) return "it is paused";
   if (job.chain?.isTakenBack) return "the chain took back the block that it was funded in";
-  const planned = asPlanned(job, []);
+  const planned = asPlanned(job, avoid);
   if (planned === null) return "its description is still to come";
   return plan([hostOf(c, worker)], [planned]).waiting[0]?.why ?? null;
 }
 
-/** The open jobs. @param avoid returns workers to exclude, besides those that had their turn */
+/** Workers that cannot claim the job without an offer. */
+function barredFrom(job: Job): readonly string[] {
+  return hadTurn(job).filter((worker) => worker !== mayRetake(job));
+}
+
+/** The open jobs. @param avoid returns workers to exclude */
 function plannable(c: PlanTables, avoid: (job: Job) => readonly string[]): readonly Planned[] {
   return someOf(c.lookup, "waiting/", plannedMax.jobs).flatMap((id) => {
     const job = jobAt(c, id);
@@ -241,7 +278,7 @@ function asPlanned(job: Job, avoid: readonly string[]): Planned | null {
     startByMs,
     // Prices are in the chain's own coin.
     reward: job.token === null ? Number(job.reward) : 0,
-    avoid: [...hadTurn(job).filter((worker) => worker !== mayRetake(job)), ...avoid],
+    avoid,
   };
 }
 

@@ -12,7 +12,7 @@ import { type Board, boardOf, type Layout, layOut } from "./plan/board.ts";
 import { bestHost } from "./plan/greedy.ts";
 import { bestOfFront } from "./plan/pareto.ts";
 import { nothing } from "./plan/room.ts";
-import { scoreOf } from "./plan/score.ts";
+import { loadMerit, scoreOf } from "./plan/score.ts";
 
 export type Resources = {
   /** Rounded to thousandths. */
@@ -100,6 +100,8 @@ export type Assignment = {
   readonly worker: string;
   /** How good the worker is by the weights, from -1 to 1, after the whole plan is applied. */
   readonly score: number;
+  /** The parts of the score, each from 0 to 1. Higher is better, so `load` is the share that stays free. */
+  readonly merits: Weights;
 };
 
 export type Waiting = {
@@ -109,6 +111,7 @@ export type Waiting = {
 };
 
 export type Plan = {
+  readonly strategy: Strategy;
   /** Both lists are in the order in which the jobs were assigned. */
   readonly assignments: readonly Assignment[];
   readonly waiting: readonly Waiting[];
@@ -138,19 +141,43 @@ export function plan(
     cost: givenWeights.cost ?? usual.cost,
   };
   if (strategy !== "pareto") {
-    return planOf(board, { layout: layOut(board, bestHost(weights)), front: 1 }, weights);
+    const layout = layOut(board, bestHost(weights));
+    return { strategy, ...planOf(board, { layout, front: 1 }, weights) };
   }
   const seeds = [weights, ...Object.values(strategies)].map((strategy) =>
     layOut(board, bestHost(strategy)),
   );
-  return planOf(board, bestOfFront(board, { weights, seeds, seed, evaluationsMax }), weights);
+  const best = bestOfFront(board, { weights, seeds, seed, evaluationsMax });
+  return { strategy, ...planOf(board, best, weights) };
 }
+
+/** Says in one sentence why the plan chose this worker. */
+export function reasonFor({ strategy, front }: Plan, { merits }: Assignment): string {
+  const { latency, load, trust, cost } = merits;
+  const rule = strategy === "pareto" ? frontText(front) : rules[strategy];
+  return `${strategy}: ${rule}; merits from 0 to 1: speed ${latency}, room ${load}, trust ${trust}, price ${cost}`;
+}
+
+const rules = {
+  spread: "most room counts most",
+  binpack: "least room counts most",
+  trust: "trust counts most",
+  cost: "a low price counts most",
+};
+
+function frontText(front: number): string {
+  return front === 1
+    ? "no plan that it tried is better in any merit"
+    : `the best in sum of ${front} plans that no other one beats in every merit`;
+}
+
+const rounded = (share: number): number => Math.round(share * 1000) / 1000;
 
 function planOf(
   board: Board,
   { layout, front }: { readonly layout: Layout; readonly front: number },
   weights: Weights,
-): Plan {
+): Omit<Plan, "strategy"> {
   // Scores describe the workers after the whole plan is applied.
   layOut(board, (_task, _hosts, index) => layout[index] ?? null);
   const assignments: Assignment[] = [];
@@ -158,8 +185,14 @@ function planOf(
   for (const [index, { job, hosts }] of board.tasks.entries()) {
     const host = layout[index] ?? null;
     if (host !== null) {
-      const score = Math.round(scoreOf(host, nothing, weights) * 1000) / 1000;
-      assignments.push({ job: job.id, worker: host.worker.address, score });
+      const score = rounded(scoreOf(host, nothing, weights));
+      const merits = {
+        latency: rounded(host.merits.latency),
+        load: rounded(loadMerit(host, nothing)),
+        trust: rounded(host.merits.trust),
+        cost: rounded(host.merits.cost),
+      };
+      assignments.push({ job: job.id, worker: host.worker.address, score, merits });
     } else {
       waiting.push({ job: job.id, why: typeof hosts === "string" ? hosts : busy(hosts.length) });
     }

@@ -135,9 +135,9 @@ export const job = z.object({
   isProven: z.boolean(),
   /** Failed attempts by such workers. Only these make a job fail for good. */
   failures: z.int(),
-  /** Workers that failed an attempt. They get no other. */
+  /** Workers that failed an attempt. They get another only if nobody else can do the job. */
   failedBy: z.array(address),
-  /** Workers that ignored an offer or returned the job since the last claim. They may claim it, but get no offer. */
+  /** Workers that ignored an offer or returned the job since the last claim. They may claim it, but others get offers first. */
   passedBy: z.array(address),
   /** The results submitted so far, by different workers. */
   answers: z.array(answer),
@@ -188,6 +188,8 @@ export const happening = z.object({
   worker: address.nullable(),
   attempt: z.int(),
   error: z.string().nullable(),
+  /** Only for offers of the plan: why it chose this worker. */
+  reason: z.string().optional(),
   atMs: z.number(),
 });
 export type Happening = z.output<typeof happening>;

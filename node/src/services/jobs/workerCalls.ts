@@ -5,6 +5,7 @@ import { findJob, type JobCall, moved, refuseState, workerAt } from "./findJob.t
 import { isFinal, leaseFrom, leaseMs } from "./lifecycle.ts";
 import { whyNot } from "./placement.ts";
 import type { Job } from "./schema.ts";
+import { strategyFor } from "./strategy.ts";
 
 /** @returns the job with its new fence; calls with an older fence are refused from now on */
 export function claim(c: Books & JobCall, by: string): Job {
@@ -16,6 +17,11 @@ export function claim(c: Books & JobCall, by: string): Job {
   }
   const why = job.status === "open" ? whyNot(c, worker, job) : null;
   if (why !== null) refuse(409, "job.unfit", { detail: `expected a worker that fits: ${why}` });
+  const strategy = strategyFor(c, "jobs");
+  if (job.status === "open" && job.provider === null && strategy !== undefined) {
+    const detail = `jobs are placed by ${strategy} here: expected one that is offered to you, as GET /api/v1/jobs/available lists`;
+    refuse(409, "job.notOffered", { detail });
+  }
   const event = {
     kind: "claimed",
     worker: by,

@@ -19,6 +19,11 @@ export function ableTo<Host extends { readonly worker: Worker }>(
   return able.length > 0 ? able : whyNobody(requirements, hosts);
 }
 
+export function isAnyAble(job: Job, workers: readonly Worker[]): boolean {
+  const requirements = requirementsOf(job);
+  return workers.some((worker) => requirements.every(({ isMet }) => isMet(worker)));
+}
+
 function requirementsOf(job: Job): readonly Requirement[] {
   const { needs, provider, minReputation, gpuModel, vramMb, avoid, reward } = job;
   const all: readonly (Requirement & { readonly isAsked: boolean })[] = [
