@@ -13,6 +13,8 @@ export type StartOptions = Wishes & {
   readonly detach: boolean;
   /** Put proxies into the nodes' path and make clocks adjustable, for `fault`. */
   readonly faults: boolean;
+  /** Have the members follow the chain's governance and job book. */
+  readonly governance: boolean;
   /** Set by `--detach` for the process that stays behind. */
   readonly inBackground: boolean;
 };
@@ -26,6 +28,7 @@ type Parsed = {
   readonly fresh: boolean;
   readonly detach: boolean;
   readonly faults: boolean;
+  readonly governance: boolean;
   readonly inBackground: boolean;
 };
 
@@ -76,6 +79,10 @@ export function command(): Command {
       "--faults",
       "`fault` can also cut, slow, clone, lie to and set the clocks of nodes",
     ).default(false),
+    new Option(
+      "--no-governance",
+      "do not set up votes and paid jobs, so that a new store is empty, at revision 1",
+    ),
     new Option("--in-background").default(false).hideHelp(),
   ];
   for (const option of options) start.addOption(option);

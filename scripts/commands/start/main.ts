@@ -98,7 +98,7 @@ async function run(options: StartOptions, surroundings: Surroundings): Promise<b
     const adapted = { ...options, ...levers, anvil, dockerSocket, report };
     const cluster = await startCluster(adapted, requested);
     report(`serving    all ${cluster.positions().length} of them`);
-    await govern(cluster, report);
+    if (options.governance) await govern(cluster, report);
     const owner = await ownerOf(cluster);
     const rpc = rpcEndpoint(cluster.rpcUrl, 0, askMs);
     const contracts = await findContracts(rpc, cluster.deployment.contract);

@@ -7,6 +7,12 @@ import type { Saved } from "./file.ts";
 import { countLeftOut, type LeftOut, servicesPrefix } from "./leftOut.ts";
 
 type KeyValue = { readonly key: string; readonly value?: string; readonly lease?: string };
+type Range = {
+  readonly key: string;
+  readonly range_end: string;
+  readonly revision?: string;
+  readonly keys_only?: boolean;
+};
 type Page = {
   readonly header: { readonly revision: string };
   readonly kvs?: readonly KeyValue[];
@@ -37,42 +43,58 @@ export function isAskedFor(key: string, prefix: string): boolean {
  * @returns `leftOut` is complete once `keys` have been read
  */
 export async function readKeys({ ask }: Etcd, prefix: string) {
-  const { from, to } = startingWith(bytesOf(toUtf8(prefix)));
-  const range_end = base64(to ?? zero);
-  const read = async (key: string, limit: number, revision: string): Promise<Page> => {
-    try {
-      return (await ask("kv/range", { key, range_end, limit, revision })) as unknown as Page;
-    } catch (error) {
-      if (limit === 1 || !String(error).includes("too large")) throw error;
-      return await read(key, Math.ceil(limit / 4), revision);
-    }
-  };
-  const firstKey = base64(from === "" ? zero : from);
-  // All other pages are read at the revision of this one.
-  const first = await read(firstKey, 1, "0");
-  const { revision } = first.header;
+  const asked = rangeOf(prefix);
+  // All pages are read at the revision of this one.
+  const { revision } = (await readPage(ask, { ...asked, keys_only: true }, 1)).header;
   const leftOut: LeftOut = new Map();
+  // A range around the cluster's own keys passes them over, except in earlier releases. So they are read by themselves.
+  const isAround = servicesPrefix.startsWith(prefix) && prefix !== servicesPrefix;
 
   async function* keys(): AsyncGenerator<Saved> {
-    let page = first;
-    let limit = 16;
-    for (;;) {
-      let bytes = 1;
-      for (const { key, value = "", lease } of page.kvs ?? []) {
-        bytes += value.length;
-        if (isAskedFor(key, prefix)) yield { key, value, ...(lease !== undefined && { lease }) };
-        else countLeftOut(leftOut, key);
-      }
-      const last = page.kvs?.at(-1);
-      if (last === undefined || page.more !== true) return;
-      const fitting = Math.floor((limit * pageBytes) / bytes);
-      limit = Math.min(Math.max(fitting, 1), limit * 2, keysMax);
-      const after = Buffer.concat([Buffer.from(last.key, "base64"), Buffer.alloc(1)]);
-      page = await read(after.toString("base64"), limit, revision);
+    for await (const saved of keysIn(ask, { ...asked, revision })) {
+      if (!isAround || isAskedFor(saved.key, "")) yield saved;
+    }
+    if (!isAround) return;
+    const own = { ...rangeOf(servicesPrefix), revision, keys_only: prefix === "" };
+    for await (const saved of keysIn(ask, own)) {
+      if (prefix === "") countLeftOut(leftOut, saved.key);
+      else yield saved;
     }
   }
 
   return { revision, keys: keys(), leftOut };
+}
+
+function rangeOf(prefix: string): Range {
+  const { from, to } = startingWith(bytesOf(toUtf8(prefix)));
+  return { key: base64(from === "" ? zero : from), range_end: base64(to ?? zero) };
+}
+
+async function* keysIn(ask: Etcd["ask"], range: Range): AsyncGenerator<Saved> {
+  let page = await readPage(ask, range, 1);
+  let limit = 16;
+  for (;;) {
+    let bytes = 1;
+    for (const { key, value = "", lease } of page.kvs ?? []) {
+      bytes += value.length;
+      yield { key, value, ...(lease !== undefined && { lease }) };
+    }
+    const last = page.kvs?.at(-1);
+    if (last === undefined || page.more !== true) return;
+    const fitting = Math.floor((limit * pageBytes) / bytes);
+    limit = Math.min(Math.max(fitting, 1), limit * 2, keysMax);
+    const after = Buffer.concat([Buffer.from(last.key, "base64"), Buffer.alloc(1)]);
+    page = await readPage(ask, { ...range, key: after.toString("base64") }, limit);
+  }
+}
+
+async function readPage(ask: Etcd["ask"], range: Range, limit: number): Promise<Page> {
+  try {
+    return (await ask("kv/range", { ...range, limit })) as unknown as Page;
+  } catch (error) {
+    if (limit === 1 || !String(error).includes("too large")) throw error;
+    return await readPage(ask, range, Math.ceil(limit / 4));
+  }
 }
 
 /** Takes keys from a data directory, by the same rules. */

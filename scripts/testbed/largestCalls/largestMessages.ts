@@ -49,7 +49,6 @@ export function* largestMessages(schema: Message<unknown>): Generator<LargeMessa
     return;
   }
   yield { shape: "all keys", make: () => fill(schema, all) };
-  // All keys include those of services, which clients may not change.
   const many = { ...all, text: manyKeys.from, end: manyKeys.to };
   yield { shape: "many keys", make: () => fill(schema, many) };
   for (const [choice, count] of choicesIn(schema)) {

@@ -29,7 +29,7 @@ const counted = bytesOf("batch");
 
 /** Writes batch `nth` once, at any member that accepts it. The guard fails if the batch was already written. */
 async function write(nth: number): Promise<void> {
-  const keys = Array.from({ length: changesAtOnce - 1 }, (_, at) => bytesOf(`key/${at}`));
+  const keys = Array.from({ length: changesAtOnce - 1 }, (_, at) => bytesOf(`chaos/${at}`));
   const success = [counted, ...keys].map((key) =>
     create(requestOp, { request_put: create(putRequest, { key, value: bytesOf(String(nth)) }) }),
   );

@@ -71,4 +71,7 @@ test("what a guarded table holds is the word of its service alone", () => {
   expect(deleteFrom("dstack-cluster/", "e")).toBe(denied);
   expect(put("dstack-cluster/bank/notes/bob")).toBeNull();
   expect(deleteFrom("dstack-cluster/bank/notes/", "dstack-cluster/bank/notes0")).toBeNull();
+  expect(deleteFrom("\0", "\0")).toBeNull();
+  // The row is still there, or this would delete nothing and pass.
+  expect(deleteFrom("dstack-cluster/", "e")).toBe(denied);
 });

@@ -218,10 +218,10 @@ function createLeasing(world: World, leases: Lease[], moment: () => number): Cli
   });
 }
 
-const wholeStore = create(schema.watchCreateRequest, {
-  key: bytesOf("\0"),
-  range_end: bytesOf("\0"),
-});
+const wholeStore = {
+  options: create(schema.watchCreateRequest, {}),
+  intervals: [{ from: bytesOf(""), to: null }],
+};
 
 /** Watches all keys: asks its member for new events twice per heartbeat. */
 function follow(world: World, changes: Changes, nth: number): void {
@@ -258,9 +258,7 @@ function readThrough({ hosts, queue }: World, changes: Changes): void {
 
 function nextAt({ applied }: Process, seen: number): readonly Event[] {
   return applied.read((store, at) =>
-    (finish(eventsFor({ options: wholeStore, seen }, historyOf(store, at)))?.events ?? []).map(
-      eventOf,
-    ),
+    (finish(eventsFor({ ...wholeStore, seen }, historyOf(store, at)))?.events ?? []).map(eventOf),
   );
 }
 

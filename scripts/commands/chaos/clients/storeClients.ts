@@ -190,9 +190,12 @@ type Following = Pick<StoreClientOptions, "nodes" | "nowNs" | "signal"> & {
   readonly node: number;
 };
 
-/** Watches all keys from the follower's revision on, at `node` first. */
+/**
+ * Watches the keys below `chaos/` and the cluster's own, from the follower's revision on, at `node` first. Nothing else
+ * is written, so every revision has to come.
+ */
 export async function follow({ nodes, follower, node, nowNs, signal }: Following): Promise<void> {
-  const wholeStore = { key: bytesOf("\0"), range_end: bytesOf("\0") };
+  const wholeStore = { key: bytesOf("\0"), range_end: bytesOf("dstack-cluster/\xff") };
   for (let at = node; !signal.aborted; at += 1) {
     const start_revision = follower.seen() + 1;
     const create_request = create(schema.watchCreateRequest, { ...wholeStore, start_revision });

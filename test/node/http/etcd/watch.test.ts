@@ -65,7 +65,8 @@ function deletedAtOnce() {
   }
   deleteKeys(store.data, { from: key(0), to: null }, 3);
   const options = create(watchCreateRequest, { key: key(0), range_end: bytesOf("\0") });
-  return { store, steps: eventsFor({ options, seen: 2 }, historyOf(store, momentOf(store))) };
+  const watch = { options, intervals: [{ from: key(0), to: null }], seen: 2 };
+  return { store, steps: eventsFor(watch, historyOf(store, momentOf(store))) };
 }
 
 test("the events of a large revision are collected in steps, and come together", () => {

@@ -96,6 +96,9 @@ test("services' keys are left out unless they are asked for, which both commands
       "Keys that only their service writes, such as those of jobs and events, can be saved, but not restored.",
     ].join("\n"),
   });
+  expect(await one.store("save", join(directory, "d.jsonl"), "--prefix", "dstack")).toMatchObject({
+    document: { keys: 3 },
+  });
   const prefix = ["--prefix", "dstack-cluster/desks/"];
   const saved = await one.store("save", own, ...prefix);
   expect(saved).toMatchObject({ document: { keys: 2, serviceKeysLeftOut: {} } });
