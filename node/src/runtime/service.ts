@@ -188,6 +188,8 @@ export type StoreAccess = {
   /** Calls `listener` whenever more is committed here. @returns a function that stops this */
   subscribe(listener: () => void): () => void;
   size(): StoreSize;
+  /** When a lease ends, by `performance.now()`; null unless this member leads, and counts its time. */
+  readonly leaseEndMs?: (lease: Bytes) => number | null;
   /** All clients' keys as committed here, in the layout of snapshot.ts. The copy is as large as the store. */
   copy(): Promise<StoreCopy>;
 };

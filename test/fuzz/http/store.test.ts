@@ -72,8 +72,17 @@ test("a message that is nearly right is answered, or refused in etcd's words, at
     runs(500),
   );
   expect(target.logged()).toEqual([]);
+  await disarm();
   await put("after");
 });
+
+/** Some of the random messages raise an alarm, which stops all puts. */
+async function disarm(): Promise<void> {
+  const ask = (body: object) =>
+    fetch(urlOf("maintenance/alarm"), { method: "POST", body: JSON.stringify(body) });
+  const { alarms = [] } = (await (await ask({})).json()) as { readonly alarms?: readonly object[] };
+  for (const alarm of alarms) await (await ask({ ...alarm, action: "DEACTIVATE" })).text();
+}
 
 /** The recorded bytes of a client that puts a key and watches it. */
 async function recorded(): Promise<Uint8Array> {

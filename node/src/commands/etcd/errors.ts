@@ -44,6 +44,19 @@ export const errors = {
     "the membership contract decides who is a member: see `dstack-cluster join` and `leave`",
     codes.unimplemented,
   ],
+  downgradeFormat: ["etcdserver: wrong downgrade target version format", codes.invalidArgument],
+  downgradeTarget: ["etcdserver: invalid downgrade target version", codes.invalidArgument],
+  noDowngrade: ["etcdserver: no inflight downgrade job", codes.failedPrecondition],
+  /** Not in etcd. */
+  downgradeByMember: [
+    "etcdserver: there is no downgrade to enable: start the members with the earlier release, one by one",
+    codes.failedPrecondition,
+  ],
+  /** Not in etcd. */
+  corruptAlarm: [
+    "etcdserver: the alarm CORRUPT cannot be raised: expected NOSPACE; members compare their state by themselves",
+    codes.invalidArgument,
+  ],
   notLeader: ["etcdserver: not leader", codes.failedPrecondition],
   badTransferee: ["etcdserver: bad leader transferee", codes.failedPrecondition],
   transferTimeout: [

@@ -1,9 +1,14 @@
-/** Messages to compare and copy etcd's members, and to move the leadership. */
-import { bytes, int, message, part, uint32, uint64 } from "./message.ts";
+/** Messages to compare, copy and downgrade etcd's members, and to move the leadership. */
+import { bytes, int, message, oneOf, part, text, uint32, uint64 } from "./message.ts";
 import { header } from "./schema.ts";
 
 const headed = { header: part(1, () => header) };
 
+export const downgradeRequest = message({
+  action: oneOf(1, ["VALIDATE", "ENABLE", "CANCEL"]),
+  version: text(2),
+});
+export const downgradeResponse = message({ ...headed, version: text(2) });
 export const hashRequest = message({});
 export const hashResponse = message({ ...headed, hash: uint32(2) });
 export const hashKVRequest = message({ revision: int(1) });

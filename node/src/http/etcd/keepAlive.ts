@@ -21,7 +21,7 @@ const messages = { request: leaseKeepAliveRequest, response: leaseKeepAliveRespo
 const waitingMax = 10_000;
 
 /** Anybody may ask. If a missing lease made a log entry, strangers could fill the log. */
-async function lookFor(call: Call, lease: Bytes) {
+export async function lookFor(call: Call, lease: Bytes) {
   const look = (consistency: "local" | "linearizable") =>
     call.service.store.read(consistency, ({ system }, at) => ({
       isGranted: versionAt(system, recordKeyOf(lease), at.system) !== null,

@@ -1,10 +1,12 @@
-/** The calls that compare members, and that make another one lead. */
+/** The calls that compare members, that make another one lead, and that ask for a downgrade. */
 import { setTimeout as pause } from "node:timers/promises";
 import { crc32 } from "node:zlib";
+import { compactedBefore } from "../../commands/etcd/compaction.ts";
 import { EtcdError } from "../../commands/etcd/errors.ts";
 import * as schema from "../../commands/etcd/maintenanceSchema.ts";
-import { create } from "../../commands/etcd/message.ts";
+import { create, type ValueOf } from "../../commands/etcd/message.ts";
 import { keyValueOf, revisionFor } from "../../commands/etcd/range.ts";
+import type { Lookup } from "../../commands/etcd/rights.ts";
 import { header, keyValue } from "../../commands/etcd/schema.ts";
 import { encode } from "../../commands/etcd/wire.ts";
 import { clientWork } from "../../runtime/lib/clientWork.ts";
@@ -40,16 +42,37 @@ export const maintenanceMethods: Readonly<Record<string, Method>> = {
       return {};
     },
   ),
+  "etcdserverpb.Maintenance/Downgrade": method(
+    schema.downgradeRequest,
+    schema.downgradeResponse,
+    async (call, request) => {
+      await asRoot(call);
+      return downgrade(request);
+    },
+  ),
 };
+
+/** The version of etcd that nodes speak, and the one before it, which is all that etcd accepts as a target. */
+const versions = { own: "3.5", before: "3.4" };
+
+/** Members go back one by one without being prepared for it, so a downgrade is never under way. */
+function downgrade({ action, version }: ValueOf<typeof schema.downgradeRequest>) {
+  if (action === "CANCEL") throw new EtcdError("noDowngrade");
+  const [, target] = /^(\d{1,9}\.\d{1,9})(?:\.\d{1,9})?$/.exec(version) ?? [];
+  if (target === undefined) throw new EtcdError("downgradeFormat");
+  if (target !== versions.before) throw new EtcdError("downgradeTarget");
+  if (action === "ENABLE") throw new EtcdError("downgradeByMember");
+  return { version: versions.own };
+}
 
 /** Some 0.1 ms of work. */
 const bytesAtOnce = 65_536;
 
 /** Hashes all keys at a revision, with the same result at every member. @param requested 0 for the newest revision */
 async function hashKeys({ service, signal }: Call, requested: number) {
-  const begin = (store: Store, at: Moment) => {
-    const { compacted } = at;
-    return { store, compacted, revision: revisionFor(readingAt(store, at), requested) };
+  const begin = (store: Store, at: Moment, lookup: Lookup) => {
+    const revision = revisionFor(readingAt(store, at), requested);
+    return { store, revision, compacted: compactedBefore(lookup, requested) ?? at.compacted };
   };
   // A linearizable read lets members that are asked in turn answer for the same revision. A member that is cut off
   // answers from its own store.

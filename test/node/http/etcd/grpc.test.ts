@@ -150,6 +150,18 @@ test("a connection with 1,100 watches serves a read, and lasts when they are can
   expect((await read()).status).toBe("0");
 });
 
+test("a lease's end does not overtake the keep-alive that was sent before it", async () => {
+  const { session } = await open();
+  const grant = messageOf(schema.leaseGrantRequest, { ID: 7n, TTL: 60 });
+  await call(session, "etcdserverpb.Lease/LeaseGrant", grant);
+  const keeping = begin(session, "etcdserverpb.Lease/LeaseKeepAlive");
+  const answers = keeping.end(messageOf(schema.leaseKeepAliveRequest, { ID: 7n })).toArray();
+  const revoke = messageOf(schema.leaseRevokeRequest, { ID: 7n });
+  expect((await call(session, "etcdserverpb.Lease/LeaseRevoke", revoke)).status).toBe("0");
+  const renewed = Buffer.concat(await answers).subarray(5);
+  expect(decode(schema.leaseKeepAliveResponse, renewed)).toMatchObject({ ID: 7n, TTL: 60 });
+});
+
 test("probes and load balancers learn whether the node serves", async () => {
   const health = { ok: true, reason: "no leader" };
   const { session, url, port } = await open({ health: () => ({ ...health }) });

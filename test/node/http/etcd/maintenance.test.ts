@@ -32,6 +32,62 @@ test("equal keys have equal hashes at every member, at old revisions as well", a
   await expect(hashOf(one, count + 2)).rejects.toThrow("future revision");
 });
 
+test("the hash of a revision is the same answer before and after compacting to it", async () => {
+  const own = client();
+  for (let at = 0; at < 6; at += 1) await put(own, `k${at % 2}`, String(at));
+  for (const revision of [3, 5]) {
+    const before = await own.ask("etcdserverpb.Maintenance/HashKV", { revision });
+    await own.ask("etcdserverpb.KV/Compact", { revision });
+    expect(await own.ask("etcdserverpb.Maintenance/HashKV", { revision })).toEqual(before);
+  }
+  expect(await own.ask("etcdserverpb.Maintenance/HashKV", {})).toMatchObject({
+    compact_revision: "5",
+  });
+});
+
+test("an alarm that was raised by hand stops puts and new leases until all are disarmed", async () => {
+  const own = client();
+  const alarm = (action: string, memberID = "0", alarm = "NOSPACE") =>
+    own.ask("etcdserverpb.Maintenance/Alarm", { action, memberID, alarm });
+  const raised = (...ids: readonly string[]) => ({
+    alarms: ids.map((memberID) => ({ memberID, alarm: "NOSPACE" })),
+  });
+  await put(own, "k", "1");
+  expect(await alarm("ACTIVATE", "7")).toMatchObject(raised("7"));
+  for (const member of ["8", "8"]) await alarm("ACTIVATE", member);
+  expect(await alarm("GET", "0", "NONE")).toMatchObject(raised("7", "8"));
+  expect(await own.ask("etcdserverpb.Maintenance/Status", {})).toMatchObject({
+    errors: ["NOSPACE"],
+  });
+  const success = [{ request_put: { key: base64("a") } }, { request_put: { key: base64("b") } }];
+  const full = "database space exceeded";
+  await expect(own.ask("etcdserverpb.KV/Txn", { success })).rejects.toThrow(full);
+  await expect(own.ask("etcdserverpb.Lease/LeaseGrant", { TTL: 9 })).rejects.toThrow(full);
+  expect(await own.ask("etcdserverpb.KV/DeleteRange", { key: base64("k") })).toMatchObject({
+    deleted: "1",
+  });
+  expect(await alarm("DEACTIVATE", "9")).not.toHaveProperty("alarms");
+  expect(await alarm("DEACTIVATE", "7")).toMatchObject(raised("7"));
+  await expect(put(own, "k", "2")).rejects.toThrow(full);
+  await alarm("DEACTIVATE", "8");
+  await put(own, "k", "2");
+  expect(await alarm("GET")).not.toHaveProperty("alarms");
+  await expect(alarm("ACTIVATE", "7", "CORRUPT")).rejects.toThrow("expected NOSPACE");
+});
+
+test("a downgrade is validated as by etcd, and never begins", async () => {
+  const { ask } = client();
+  const downgrade = (action: string, version: string) =>
+    ask("etcdserverpb.Maintenance/Downgrade", { action, version });
+  for (const version of ["3.4", "3.4.0"]) {
+    expect(await downgrade("VALIDATE", version)).toMatchObject({ version: "3.5" });
+  }
+  await expect(downgrade("VALIDATE", "3.3")).rejects.toThrow("invalid downgrade target version");
+  await expect(downgrade("VALIDATE", "old")).rejects.toThrow("wrong downgrade target version");
+  await expect(downgrade("ENABLE", "3.4")).rejects.toThrow("earlier release, one by one");
+  await expect(downgrade("CANCEL", "")).rejects.toThrow("no inflight downgrade job");
+});
+
 test("a snapshot holds the store, and ends with its hash as etcdctl expects it", async () => {
   const own = client();
   for (let at = 0; at < 200; at += 1) await put(own, `k${at}`, "x".repeat(1_000));
@@ -107,8 +163,8 @@ test("with permissions on, a stranger gets no copy of the store, no hash, no loc
   for (const path of streamed) {
     await expect(own.listen(path, {}, signal, take)).rejects.toThrow("user name is empty");
   }
-  const asked = ["Maintenance/Hash", "Maintenance/HashKV", "Maintenance/MoveLeader"];
-  const paths = [...asked.map((path) => `etcdserverpb.${path}`), "v3lockpb.Lock/Lock"];
+  const asked = ["Alarm", "Downgrade", "Hash", "HashKV", "MoveLeader"];
+  const paths = [...asked.map((name) => `etcdserverpb.Maintenance/${name}`), "v3lockpb.Lock/Lock"];
   for (const path of [...paths, "v3electionpb.Election/Leader"]) {
     await expect(own.ask(path, {})).rejects.toThrow("user name is empty");
   }

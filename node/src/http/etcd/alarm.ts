@@ -1,0 +1,41 @@
+/** Lists, raises and disarms etcd's alarm NOSPACE. */
+import { alarmedIn } from "../../commands/etcd/alarms.ts";
+import { EtcdError } from "../../commands/etcd/errors.ts";
+import type { ValueOf } from "../../commands/etcd/message.ts";
+import { alarmRequest, alarmResponse } from "../../commands/etcd/schema.ts";
+import { idOf } from "../../runtime/report/etcdId.ts";
+import { type Call, readWithRights } from "./context.ts";
+import { command } from "./method.ts";
+
+type Answer = Partial<ValueOf<typeof alarmResponse>>;
+
+export async function alarm(call: Call, request: ValueOf<typeof alarmRequest>): Promise<Answer> {
+  const { action, memberID } = request;
+  await readWithRights(call, "local", (rights) => rights.requireRoot());
+  if (action === "GET") {
+    // A member that is cut off answers from its own store.
+    const members = await alarmsAt(call, "linearizable").catch(() => alarmsAt(call, "local"));
+    const alarms = members.map((each) => ({ memberID: each, alarm: "NOSPACE" as const }));
+    return { alarms: request.alarm === "CORRUPT" ? [] : alarms };
+  }
+  if (action === "ACTIVATE" && request.alarm === "CORRUPT") throw new EtcdError("corruptAlarm");
+  if (request.alarm !== "NOSPACE") return {};
+  if (action === "DEACTIVATE") {
+    const raised = await readWithRights(call, "linearizable", (_rights, _store, _at, lookup) =>
+      alarmedIn(lookup),
+    );
+    if (!raised.includes(memberID)) return {};
+  }
+  return command(call, "etcd/alarm", { request: alarmRequest, response: alarmResponse }, request);
+}
+
+/** The members that have the alarm. This one also has it while the store is full, and nobody has to disarm that. */
+export async function alarmsAt(
+  { service }: Call,
+  consistency: "linearizable" | "local",
+): Promise<readonly bigint[]> {
+  const raised = await service.store.read(consistency, (_store, _at, lookup) => alarmedIn(lookup));
+  const { held, quotaBytes } = service.store.size();
+  const full = held > quotaBytes ? [idOf(service.status().node.wallet)] : [];
+  return [...new Set([...raised, ...full])];
+}

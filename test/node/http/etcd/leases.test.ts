@@ -1,0 +1,52 @@
+import { expect, test } from "vitest";
+import { leaseIdOf } from "../../../../node/src/commands/etcd/range.ts";
+import { loneStore } from "../../../support/loneStore.ts";
+import { base64, client } from "./client.ts";
+
+async function listed(store: ReturnType<typeof loneStore>): Promise<unknown> {
+  const { ask } = client({ store });
+  for (const [ID, TTL] of [
+    [3, 100],
+    [2, 100],
+    [1, 50],
+  ]) {
+    await ask("etcdserverpb.Lease/LeaseGrant", { ID, TTL });
+  }
+  const { leases } = await ask("etcdserverpb.Lease/LeaseLeases", {});
+  return leases;
+}
+
+test("the leader lists the lease first that ends first; others the shortest, and then the oldest", async () => {
+  const ends = new Map([
+    [1n, 30],
+    [2n, 10],
+    [3n, 20],
+  ]);
+  const leading = await listed({
+    ...loneStore(),
+    leaseEndMs: (lease) => ends.get(leaseIdOf(lease)) ?? null,
+  });
+  expect(leading).toEqual([{ ID: "2" }, { ID: "3" }, { ID: "1" }]);
+  expect(await listed(loneStore())).toEqual([{ ID: "1" }, { ID: "3" }, { ID: "2" }]);
+});
+
+test("a stranger learns a lease's time but not its keys, and makes no entry for a missing one", async () => {
+  const store = loneStore({ rootPassword: "" });
+  const commands: string[] = [];
+  const { ask } = client({
+    store: {
+      ...store,
+      carryOut(request, signal) {
+        commands.push(request.service);
+        return store.carryOut(request, signal);
+      },
+    },
+  });
+  const timeOf = (request: object) => ask("etcdserverpb.Lease/LeaseTimeToLive", request);
+  expect(await timeOf({ ID: 7, keys: true })).toMatchObject({ ID: "7", TTL: "-1" });
+  expect(commands).toEqual([]);
+  await ask("etcdserverpb.Lease/LeaseGrant", { ID: 7, TTL: 60 }, { caller: "root" });
+  await ask("etcdserverpb.KV/Put", { key: base64("k"), lease: 7 }, { caller: "root" });
+  expect(await timeOf({ ID: 7 })).toMatchObject({ grantedTTL: "60" });
+  await expect(timeOf({ ID: 7, keys: true })).rejects.toThrow("user name is empty");
+});
