@@ -62,6 +62,10 @@ services:
       CAPACITY: ""
       # "/var/run/docker.sock": runs deployments on this CVM's engine. It takes the mount below as well.
       DOCKER_SOCKET: ""
+      # Ports of other services in this file, which those of the other members may reach: see docs/ports.md.
+      SHARED_PORTS: ""
+      SHARED_PORTS_NETWORK: ""
+      SHARED_PORTS_FILE: ""
       # A contract that is told how workers did, and endpoints of its chain where that is another one.
       REPUTATION_BOOK: ""
       REPUTATION_RPC_URLS: ""

@@ -14,6 +14,12 @@ import {
   withPlaceholders,
 } from "./placeholders.ts";
 import { keysNeeded, readRpcKeys, rpcUrls, withKeys } from "./rpcUrls.ts";
+import {
+  readLoopbackNetwork,
+  readSharedPorts,
+  type SharedPort,
+  sharedPortsMax,
+} from "./sharedPorts.ts";
 import { unknownVariables } from "./unknownVariables.ts";
 import {
   oneOf,
@@ -65,6 +71,12 @@ export type Config = {
   readonly isBehindGateway: boolean;
   readonly peerHost: string;
   readonly peerPort: number;
+  /** Ports of programs beside this node, which programs beside the other members may reach. */
+  readonly sharedPorts: readonly SharedPort[];
+  /** The first three numbers of the entrances' addresses. The fourth is a member's slot. */
+  readonly sharedPortsNetwork: string;
+  /** A file that tells those programs this member's slot and names; null for none. */
+  readonly sharedPortsFile: string | null;
   readonly dataDir: string;
   /** A file; undefined for Intel's root. */
   readonly attestationRoot: string | undefined;
@@ -175,6 +187,15 @@ const schema = z.object({
   HTTP_PORT: wholeNumber(1, 65_535).default(8_080),
   PEER_HOST: text("a host name or an address to listen on", readHost).default("0.0.0.0"),
   PEER_PORT: wholeNumber(1, 65_535).default(9_090),
+  SHARED_PORTS: text(
+    `at most ${sharedPortsMax} of NAME:PORT, NAME:PORT=TARGET or NAME:PORT=TARGET+slot, separated by commas, each PORT once, each NAME in lower case and ending in a letter`,
+    readSharedPorts,
+  ).default([]),
+  SHARED_PORTS_NETWORK: text(
+    "the first three numbers of loopback addresses, from 127.0.1 to 127.255.254",
+    readLoopbackNetwork,
+  ).default("127.77.0"),
+  SHARED_PORTS_FILE: text("a file's path", (value) => value).optional(),
   DATA_DIR: text("a directory's path", (value) => value).default("data"),
   ATTESTATION_ROOT: text("a file's path", (value) => value).optional(),
   PCCS_URL: url("an http URL", readUrl).default("https://pccs.phala.network"),
@@ -283,6 +304,9 @@ function configOf(variables: Variables): Config {
     isBehindGateway: variables.GATEWAY_DOMAIN !== undefined,
     peerHost: variables.PEER_HOST,
     peerPort: variables.PEER_PORT,
+    sharedPorts: variables.SHARED_PORTS,
+    sharedPortsNetwork: variables.SHARED_PORTS_NETWORK,
+    sharedPortsFile: variables.SHARED_PORTS_FILE ?? null,
     dataDir: variables.DATA_DIR,
     attestationRoot: variables.ATTESTATION_ROOT,
     pccsUrl: variables.PCCS_URL,

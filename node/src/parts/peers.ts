@@ -8,14 +8,17 @@ import type { NodeAttestation } from "./attestation.ts";
 import type { NodeParts } from "./nodeParts.ts";
 
 /** Opens the channel to the other members. @throws Error when its address cannot be listened on */
-export function meetPeers(
-  { config, identity, log, metrics }: NodeParts,
+export async function meetPeers(
+  parts: NodeParts,
   { wallet }: Enclave,
   { chainId, contract }: ClusterChain,
   { prove, verdicts }: NodeAttestation,
   member: Member,
 ): Promise<Peers> {
-  return openPeers({
+  const { config, identity, log, metrics } = parts;
+  // Loaded first: the peers' events must not come before the caller has the peers.
+  const streams = config.sharedPorts.length > 0 ? await import("./streams.ts") : null;
+  const peers = await openPeers({
     identity,
     cluster: { chainId, contract },
     self: wallet.address,
@@ -29,4 +32,6 @@ export function meetPeers(
     count: metrics.count,
     observe: metrics.observe,
   });
+  streams?.startStreams(parts, member, peers.forStreams);
+  return peers;
 }

@@ -36,6 +36,14 @@ export type Limits = {
   readonly redialMsMax: number;
   /** Time to send what is buffered when closing. */
   readonly closeMs: number;
+  /** Streams of one name that enter at a member, and again those that come out there. */
+  readonly streamsMax: number;
+  /** TLS handshakes for streams to one member at once. There they count among `strangersMax`. */
+  readonly streamDialsMax: number;
+  /** How often open streams are checked. */
+  readonly streamSweepMs: number;
+  /** Streams end once their member has had no channel for so long. A short loss should not end a long copy. */
+  readonly streamSilenceMs: number;
 };
 
 const kibibyte = 1024;
@@ -60,4 +68,8 @@ export const defaultLimits: Limits = {
   redialMsMin: 50,
   redialMsMax: 1_000,
   closeMs: 500,
+  streamsMax: 256,
+  streamDialsMax: 4,
+  streamSweepMs: 500,
+  streamSilenceMs: 12_000,
 };

@@ -1,0 +1,41 @@
+/** Reads the variables that say which ports the members share. */
+
+export type SharedPort = {
+  readonly name: string;
+  /** The port of the entrances. */
+  readonly port: number;
+  /** Where the program listens on 127.0.0.1. */
+  readonly targetPort: number;
+  /** The member's slot is added to `targetPort`, for members on one machine. */
+  readonly addsSlot: boolean;
+};
+
+export const sharedPortsMax = 16;
+const slotMax = 255;
+
+/** A name ends in a letter, because the slot follows it in a host name. */
+const sharedPort = /^([a-z](?:[a-z0-9-]{0,38}[a-z])?):([0-9]{1,5})(?:=([0-9]{1,5})(\+slot)?)?$/;
+
+export function readSharedPorts(value: string): readonly SharedPort[] | undefined {
+  const entries = value.split(",");
+  const ports = entries.flatMap((entry) => {
+    const [, name, port, target = port, plus] = sharedPort.exec(entry.trim()) ?? [];
+    const addsSlot = plus !== undefined;
+    const reached = [Number(port), Number(target), Number(target) + (addsSlot ? slotMax : 0)];
+    if (name === undefined || !reached.every(isPort)) return [];
+    return { name, port: Number(port), targetPort: Number(target), addsSlot };
+  });
+  const isEachOnce = new Set(ports.map(({ port }) => port)).size === entries.length;
+  return isEachOnce && ports.length <= sharedPortsMax ? ports : undefined;
+}
+
+/** Refuses 127.0.0, where an entrance would be its own exit. */
+export function readLoopbackNetwork(value: string): string | undefined {
+  const [, ...numbers] = /^127\.(0|[1-9][0-9]{0,2})\.(0|[1-9][0-9]{0,2})$/.exec(value) ?? [];
+  const isOne = numbers.length > 0 && numbers.every((number) => Number(number) <= 255);
+  return isOne && !["127.0.0", "127.255.255"].includes(value) ? value : undefined;
+}
+
+function isPort(port: number): boolean {
+  return port >= 1 && port <= 65_535;
+}

@@ -1,0 +1,68 @@
+/** Watches the open streams, and ends those whose other end is no longer a member's present boot. */
+import type { Boot } from "../../consensus/state/ids.ts";
+import type { Limits } from "../limits.ts";
+import type { StreamAccess } from "../peers.ts";
+import type { End } from "./ends.ts";
+
+export type Stream = {
+  readonly near: End;
+  readonly far: End;
+  /** null if both ends are at this member. */
+  readonly boot: Boot | null;
+};
+
+export type OpenStreams = {
+  /** @returns a function to call once the stream is over */
+  add(stream: Stream): () => void;
+  /** Aborts all streams, also those that are added later. */
+  close(): void;
+};
+
+/** dstack's gateway ends a connection after ten idle minutes. */
+const sweepsPerKeepAlive = 60;
+
+export function createOpenStreams(options: {
+  readonly limits: Pick<Limits, "streamSweepMs" | "streamSilenceMs">;
+  readonly isCurrent: (boot: Boot) => boolean;
+  readonly access: Pick<StreamAccess, "speakerOf">;
+}): OpenStreams {
+  const { limits, isCurrent, access } = options;
+  /** With the time for which the other end has had no channel. Counted in sweeps, so a stall here adds nothing. */
+  const silentMs = new Map<Stream, number>();
+  let sweeper: NodeJS.Timeout | undefined;
+  let sweeps = 0;
+  let isClosed = false;
+
+  function sweep(): void {
+    sweeps += 1;
+    for (const [stream, before] of silentMs) {
+      const { boot, far } = stream;
+      if (boot === null) continue;
+      const ms = access.speakerOf(boot.bootKey) === null ? before + limits.streamSweepMs : 0;
+      silentMs.set(stream, ms);
+      if (!isCurrent(boot) || ms > limits.streamSilenceMs) abort(stream);
+      else if (sweeps % sweepsPerKeepAlive === 0) far.keepAlive?.();
+    }
+  }
+
+  return {
+    add: (stream) => {
+      if (isClosed) abort(stream);
+      if (silentMs.size === 0) sweeper = setInterval(sweep, limits.streamSweepMs);
+      silentMs.set(stream, 0);
+      return () => {
+        silentMs.delete(stream);
+        if (silentMs.size === 0) clearInterval(sweeper);
+      };
+    },
+    close: () => {
+      isClosed = true;
+      for (const stream of silentMs.keys()) abort(stream);
+    },
+  };
+}
+
+function abort({ near, far }: Stream): void {
+  near.abort();
+  far.abort();
+}

@@ -1,0 +1,171 @@
+/**
+ * Streams: TCP connections that enter at one member and come out at another.
+ *
+ * Each has a TLS connection of its own, so bulk data never queues in front of heartbeats or the log. It needs no
+ * quote: both ends show their boot keys, and a key counts only while the channel of its attested boot is open. The
+ * dialling side sends a name, never an address. The other side alone decides where a name leads.
+ *
+ * **Safety assumes** that `bootOf` returns only the boot that counts for a present member.
+ */
+import { connect, type Socket } from "node:net";
+import type { TLSSocket } from "node:tls";
+import type { Boot, BootKey, MemberId } from "../../consensus/state/ids.ts";
+import type { Count } from "../../runtime/ports.ts";
+import type { BootIdentity } from "../identity.ts";
+import type { Limits } from "../limits.ts";
+import type { StreamAccess } from "../peers.ts";
+import { type Answer, accepted, createDial, type Refusal } from "./dial.ts";
+import { type End, memberEnd, plainEnd, readLine, reset } from "./ends.ts";
+import { createOpenStreams } from "./openStreams.ts";
+import { createPacer, relay } from "./relay.ts";
+
+export type Address = { readonly host: string; readonly port: number };
+/** `target` says which of the things under one name is meant: printable ASCII, at most 128 characters. */
+export type Route = { readonly member: MemberId; readonly target: string };
+/** Returns where a target listens at this member; null if it is not here. */
+export type Find = (target: string) => Promise<Address | null> | Address | null;
+
+export type Streams = {
+  /** Lets members open streams to this name here. Names have no spaces, and each has its own bounds and metrics. */
+  offer(name: string, find: Find): void;
+  /**
+   * Passes a connection to the first route that takes it. If none does, the connection is reset.
+   *
+   * @param socket paused, with `allowHalfOpen`
+   */
+  pass(socket: Socket, name: string, routes: readonly Route[]): Promise<void>;
+  /** Resets all streams. */
+  close(): void;
+};
+
+export type StreamsOptions = {
+  readonly identity: BootIdentity;
+  readonly self: MemberId;
+  readonly access: StreamAccess;
+  /** The boot that counts for a member; null if it is no member, is revoked, or its attestation is refused. */
+  readonly bootOf: (member: MemberId) => BootKey | null;
+  readonly count: Count;
+};
+
+/** A stream's other end. `boot` is null if that is at this member. */
+type Far = { readonly end: End; readonly boot: Boot | null };
+type Side = "entrance" | "exit";
+
+export function createStreams(options: StreamsOptions): Streams {
+  const { identity, self, access, count } = options;
+  const { limits, rejections } = access;
+  const offers = new Map<string, Find>();
+  const pacer = createPacer();
+  const places = createPlaces(limits.streamsMax, count);
+  const isCurrent = (boot: Boot) =>
+    options.bootOf(boot.member) === boot.bootKey && options.bootOf(self) === identity.bootKey;
+  const open = createOpenStreams({ limits, isCurrent, access });
+  const dial = createDial({
+    identity,
+    limits,
+    wayTo: (member) => {
+      const way = access.wayTo(member);
+      return way !== null && isCurrent(way.boot) ? way : null;
+    },
+  });
+  access.onStream((key, socket) => void receive(key, socket));
+
+  async function pass(socket: Socket, name: string, routes: readonly Route[]): Promise<void> {
+    socket.on("error", () => socket.destroy());
+    const refusal = await places.hold(name, "entrance", async () => {
+      let last: Refusal = "no-listener";
+      for (const route of routes) {
+        const far = await reach(name, route);
+        if (typeof far !== "string") return await carry(socket, far, name, "entrance");
+        rejections.failed(`a stream to ${name}`, route.member, far);
+        last = far;
+      }
+      return last;
+    });
+    if (refusal !== null) reset(socket);
+  }
+
+  async function reach(name: string, { member, target }: Route): Promise<Far | Refusal> {
+    const found =
+      member === self ? await exitFor(name, target) : await dial(member, `${name} ${target}`);
+    if (typeof found === "string") return found;
+    return "boot" in found
+      ? { end: memberEnd(found.socket), boot: found.boot }
+      : { end: plainEnd(found), boot: null };
+  }
+
+  async function receive(key: BootKey, socket: TLSSocket): Promise<void> {
+    const member = access.speakerOf(key);
+    const boot = member === null ? null : { member, bootKey: key };
+    if (boot === null || !isCurrent(boot)) return refuse(socket, "not-a-member", limits);
+    const [name = "", target = ""] = (await readLine(socket, limits.helloMs))?.split(" ") ?? [];
+    if (!offers.has(name)) return refuse(socket, "not-shared", limits);
+    const refusal = await places.hold(name, "exit", async () => {
+      const exit = await exitFor(name, target);
+      if (typeof exit === "string") return exit;
+      socket.write(`${accepted}\n`);
+      return await carry(exit, { end: memberEnd(socket), boot }, name, "exit");
+    });
+    if (refusal !== null) refuse(socket, refusal, limits);
+  }
+
+  async function exitFor(name: string, target: string): Promise<Socket | Answer> {
+    try {
+      const address = (await offers.get(name)?.(target)) ?? null;
+      return address === null ? "not-shared" : await connectTo(address, limits.connectMs);
+    } catch {
+      return "no-listener";
+    }
+  }
+
+  async function carry(socket: Socket, far: Far, name: string, side: Side): Promise<null> {
+    count("streams_total", { name, side, outcome: "opened" });
+    const near = plainEnd(socket);
+    const [sent, received] = [
+      { name, side, direction: "sent" },
+      { name, side, direction: "received" },
+    ];
+    const onBytes = (from: End, bytes: number) =>
+      count("stream_bytes_total", from === near ? sent : received, bytes);
+    const forget = open.add({ near, far: far.end, boot: far.boot });
+    await relay(near, far.end, { pacer, onBytes }).finally(forget);
+    return null;
+  }
+
+  return { offer: (name, find) => offers.set(name, find), pass, close: open.close };
+}
+
+/** Bounds the streams of each name and side, also those that are still being opened. */
+function createPlaces(streamsMax: number, count: Count) {
+  const held = new Map<string, number>();
+  function add(name: string, side: Side, by: number): void {
+    held.set(`${name} ${side}`, (held.get(`${name} ${side}`) ?? 0) + by);
+    count("streams", { name, side }, by);
+  }
+  return {
+    /** @param run resolves with null once the stream is over, or with why there was none */
+    async hold<Why extends Refusal>(name: string, side: Side, run: () => Promise<Why | null>) {
+      let outcome: Why | "full" | null = "full";
+      if ((held.get(`${name} ${side}`) ?? 0) < streamsMax) {
+        add(name, side, 1);
+        outcome = await run().finally(() => add(name, side, -1));
+      }
+      if (outcome !== null) count("streams_total", { name, side, outcome });
+      return outcome;
+    },
+  };
+}
+
+function refuse(socket: TLSSocket, answer: Answer, { closeMs }: Pick<Limits, "closeMs">): void {
+  setTimeout(() => socket.destroy(), closeMs).unref();
+  socket.end(`${answer}\n`);
+}
+
+function connectTo(address: Address, msMax: number): Promise<Socket> {
+  return new Promise((resolve, reject) => {
+    const socket = connect({ ...address, allowHalfOpen: true, noDelay: true, timeout: msMax });
+    socket.on("error", reject);
+    socket.once("timeout", () => socket.destroy(new Error("no connection in time")));
+    socket.once("connect", () => resolve(socket.setTimeout(0)));
+  });
+}

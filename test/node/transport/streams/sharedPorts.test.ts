@@ -1,0 +1,35 @@
+import { expect, test } from "vitest";
+import { readLoopbackNetwork, readSharedPorts } from "../../../../node/src/config/sharedPorts.ts";
+import { memberVariables } from "../../../../node/src/transport/streams/sharedPorts.ts";
+
+test("a shared port leads to the same port, another one, or one for each slot", () => {
+  expect(readSharedPorts("db:5432, db:8008=8009,my-cache:1=6000+slot")).toEqual([
+    { name: "db", port: 5432, targetPort: 5432, addsSlot: false },
+    { name: "db", port: 8008, targetPort: 8009, addsSlot: false },
+    { name: "my-cache", port: 1, targetPort: 6000, addsSlot: true },
+  ]);
+});
+
+test.each([
+  ...["db", "5432", "db:0", "db:65536", "db:1=0", "db:1=65500+slot", "db:1,", "db1:1", "DB:1"],
+  ...["db:1,other:1", "db:1=example.org:1", "db:1=10.0.0.1:1"],
+  Array.from({ length: 17 }, (_, nth) => `db:${nth + 1}`).join(),
+])("SHARED_PORTS=%s is refused", (value) => {
+  expect(readSharedPorts(value)).toBeUndefined();
+});
+
+test("entrances are on loopback, and never where exits are", () => {
+  const values = ["127.77.0", "0.0.0", "10.0.0", "127.0.0", "127.00.0", "127.256.0", "127.1.1.1"];
+  expect(values.filter(readLoopbackNetwork)).toEqual(["127.77.0"]);
+});
+
+test("a program is told a name only if /etc/hosts has it for every slot", () => {
+  const lines = Array.from({ length: 256 }, (_, slot) => `127.77.0.${slot}\tmy-db${slot}.cluster`);
+  const member = { names: ["my-db", "my-db"], network: "127.77.0", slot: 2 };
+  expect(memberVariables({ ...member, hosts: lines.join("\n") })).toBe(
+    "MEMBER_SLOT=2\nMEMBER_ADDRESS=127.77.0.2\nMY_DB_HOST=my-db2.cluster\n",
+  );
+  expect(memberVariables({ ...member, hosts: `# ${lines.join("\n")}` })).toContain(
+    "MY_DB_HOST=127.77.0.2\n",
+  );
+});

@@ -1,0 +1,219 @@
+import { hash, randomBytes } from "node:crypto";
+import { once } from "node:events";
+import type { AddressInfo, Socket } from "node:net";
+import { createServer as createTlsServer } from "node:tls";
+import { expect, onTestFinished, test } from "vitest";
+import { bootKey } from "../../../../node/src/consensus/state/ids.ts";
+import { createBootIdentity, tlsOptions } from "../../../../node/src/transport/identity.ts";
+import { defaultLimits } from "../../../../node/src/transport/limits.ts";
+import { createDial } from "../../../../node/src/transport/streams/dial.ts";
+import { alice, bob, carol, eventually, introduce, startPeer } from "../support.ts";
+import { call, echo, received, type Side, serve, startPair, startSide } from "./support.ts";
+
+const wasReset = "<ECONNRESET>";
+const otherKey = bootKey("0e".repeat(32));
+
+/** An open stream from `from` to `to`, with the sockets of both programs. */
+async function openStream(from: Side, to: Side) {
+  const { promise: arrived, resolve } = Promise.withResolvers<Socket>();
+  await to.offer("db", resolve);
+  const client = call(await from.entrance("db", to.boot.member));
+  const server = await arrived;
+  await eventually(() => from.counted("streams_total db entrance opened") > 0);
+  return { client, server };
+}
+
+test.each([
+  ["another member", bob],
+  ["the member itself", alice],
+])("megabytes reach %s and come back whole, and are counted", async (_, member) => {
+  const { a, b } = await startPair();
+  await (member === bob ? b : a).offer("db", echo);
+  const sent = randomBytes(5_000_000);
+  const answer = await received(call(await a.entrance("db", member)).end(sent));
+  expect(hash("sha256", Buffer.from(answer, "latin1"))).toBe(hash("sha256", sent));
+  expect(a.counted("stream_bytes_total db entrance sent")).toBe(sent.length);
+  expect(a.counted("stream_bytes_total db entrance received")).toBe(sent.length);
+  await eventually(() => a.counted("streams db entrance") + b.counted("streams db exit") === 0);
+});
+
+test("either program may end its direction, and the other goes on", async () => {
+  const { a, b } = await startPair();
+  for (const order of [["client", "server"] as const, ["server", "client"] as const]) {
+    const sockets = await openStream(a, b);
+    const [first, second] = [sockets[order[0]], sockets[order[1]]];
+    first.end("question");
+    expect(await received(second)).toBe("question");
+    second.end("answer");
+    expect(await received(first)).toBe("answer");
+  }
+  await eventually(() => a.counted("streams db entrance") + b.counted("streams db exit") === 0);
+});
+
+test("a program's reset reaches the other as a reset", async () => {
+  const { a, b } = await startPair();
+  const { client, server } = await openStream(a, b);
+  server.resetAndDestroy();
+  expect(await received(client)).toBe(wasReset);
+});
+
+test("a connection that is closed on the way does not look like the end of the data", async () => {
+  const [a, b] = await Promise.all([startSide(alice), startSide(bob)]);
+  a.boots.set(bob, b.boot.bootKey);
+  b.boots.set(alice, a.boot.bootKey);
+  const passing: Socket[] = [];
+  const gateway = await serve((socket) => {
+    const onward = call(b.peers.port);
+    passing.push(socket, onward);
+    socket.pipe(onward).pipe(socket);
+  });
+  await introduce(a, { ...b, address: { member: bob, peerEndpoint: `127.0.0.1:${gateway}` } });
+  const { client, server } = await openStream(a, b);
+  const outcomes = Promise.all([received(client), received(server)]);
+  for (const socket of passing.slice(-2)) socket.end();
+  expect(await outcomes).toEqual([wasReset, wasReset]);
+});
+
+test("a program that does not read holds up its sender, but neither the channel nor other streams", async () => {
+  const { a, b } = await startPair();
+  const { client, server } = await openStream(a, b);
+  const mebibyte = Buffer.alloc(2 ** 20);
+  const bytes = 128 * mebibyte.length;
+  for (let nth = 0; nth < 128; nth += 1) client.write(mebibyte);
+  client.end();
+
+  await b.offer("other", echo);
+  const other = await a.entrance("other", bob);
+  const taken = () => a.counted("stream_bytes_total db entrance sent");
+  for (let before = -1; before < taken(); ) {
+    before = taken();
+    expect(await received(call(other).end("hello"))).toBe("hello");
+  }
+  // The rest is in the kernel's buffers.
+  expect(taken()).toBeLessThan(bytes / 2);
+  b.answers.current = async () => ({ kind: "service", answer: new Uint8Array() });
+  await expect(a.peers.request(b.boot, { kind: "read-index" }, 10_000)).resolves.toBeDefined();
+
+  await once(server.resume(), "end");
+  expect(server.bytesRead).toBe(bytes);
+});
+
+test("a name that is not offered, or a program that is away, resets the connection", async () => {
+  const { a, b } = await startPair();
+  expect(await received(call(await a.entrance("db", bob)))).toBe(wasReset);
+  expect(a.counted("streams_total db entrance not-shared")).toBe(1);
+  b.streams.offer("db", () => Promise.reject(new Error("away")));
+  expect(await received(call(await a.entrance("db", bob)))).toBe(wasReset);
+  expect(a.counted("streams_total db entrance no-listener")).toBe(1);
+});
+
+test("a connection goes to the first route that takes it", async () => {
+  const { a, b } = await startPair();
+  await b.offer("db", echo);
+  expect(await received(call(await a.entrance("db", carol, alice, bob)).end("hi"))).toBe("hi");
+});
+
+test.each([
+  ["entrance", { streamsMax: 1 }, {}],
+  ["exit", {}, { streamsMax: 1 }],
+])("the bound at the %s holds for each name, until a stream ends", async (_, ofAlice, ofBob) => {
+  const { a, b } = await startPair(ofAlice, ofBob);
+  const { client, server } = await openStream(a, b);
+  await Promise.all([b.offer("db", echo), b.offer("other", echo)]);
+  const port = await a.entrance("db", bob);
+  expect(await received(call(port))).toBe(wasReset);
+  expect(a.counted("streams_total db entrance full")).toBe(1);
+  expect(await received(call(await a.entrance("other", bob)).end("hi"))).toBe("hi");
+  client.resume().end();
+  server.resume().end();
+  await eventually(() => a.counted("streams db entrance") + b.counted("streams db exit") === 0);
+  expect(await received(call(port).end("hi"))).toBe("hi");
+});
+
+test("many connections at once do not crowd the members' port", async () => {
+  const { a, b } = await startPair({}, { strangersMax: 2 * defaultLimits.streamDialsMax });
+  await b.offer("db", echo);
+  const port = await a.entrance("db", bob);
+  const texts = Array.from({ length: 40 }, (_, nth) => `text ${nth}`);
+  expect(await Promise.all(texts.map((text) => received(call(port).end(text))))).toEqual(texts);
+  expect(b.rejected("crowded")).toBe(0);
+});
+
+type Pair = Awaited<ReturnType<typeof startPair>>;
+test.each<[string, (pair: Pair) => unknown, string]>([
+  ["the exit sees the other member removed", ({ b }) => b.boots.delete(alice), "not-a-member"],
+  [
+    "the exit sees a new boot of the other",
+    ({ b }) => b.boots.set(alice, otherKey),
+    "not-a-member",
+  ],
+  ["the entrance sees the other member removed", ({ a }) => a.boots.delete(bob), "unreachable"],
+  ["the entrance sees itself replaced", ({ a }) => a.boots.set(alice, otherKey), "unreachable"],
+  ["their channel stays away", ({ a }) => a.peers.setRoster([]), "unreachable"],
+])("streams end, and no new ones open, if %s", async (_, change, outcome) => {
+  const pair = await startPair({ streamSilenceMs: 50 });
+  const { a, b } = pair;
+  const { client, server } = await openStream(a, b);
+  const outcomes = Promise.all([received(client), received(server)]);
+  change(pair);
+  expect(await outcomes).toEqual([wasReset, wasReset]);
+  expect(await received(call(await a.entrance("db", bob)))).toBe(wasReset);
+  expect(a.counted(`streams_total db entrance ${outcome}`)).toBe(1);
+});
+
+test("a stream outlives a short loss of the channel", async () => {
+  const { a, b } = await startPair();
+  const { client, server } = await openStream(a, b);
+  a.peers.drop([b.boot.bootKey]);
+  await eventually(() => a.connected.length === 2);
+  client.end("still here");
+  expect(await received(server)).toBe("still here");
+});
+
+test("a key without an attested channel gets no stream, and no stream goes to one", async () => {
+  const { a, b } = await startPair();
+  await b.offer("db", echo);
+  const { peerEndpoint } = b.address;
+  const limits = defaultLimits;
+  const identity = await createBootIdentity();
+  const asStranger = createDial({
+    identity,
+    limits,
+    wayTo: () => ({ boot: b.boot, peerEndpoint }),
+  });
+  expect(await asStranger(bob, "db ")).toBe("unreachable");
+  const boot = { member: bob, bootKey: otherKey };
+  const toStranger = createDial({ ...a, limits, wayTo: () => ({ boot, peerEndpoint }) });
+  expect(await toStranger(bob, "db ")).toBe("unreachable");
+  expect(b.counted("streams_total db exit opened")).toBe(0);
+});
+
+test("a member that shares nothing keeps its channel when it is asked for a stream", async () => {
+  const [a, b] = await Promise.all([startSide(alice), startPeer(bob)]);
+  a.boots.set(bob, b.boot.bootKey);
+  await introduce(a, b);
+  expect(await received(call(await a.entrance("db", bob)))).toBe(wasReset);
+  expect([a.disconnected, b.disconnected]).toEqual([[], []]);
+});
+
+test("a boot whose TLS knows no streams, as in the last release, is tried once and sent nothing", async () => {
+  const [identity, old] = await Promise.all([createBootIdentity(), createBootIdentity()]);
+  const heard: Promise<string>[] = [];
+  const server = createTlsServer(tlsOptions(old), (socket) => heard.push(received(socket)));
+  let tries = 0;
+  server.on("connection", () => {
+    tries += 1;
+  });
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  onTestFinished(() => void server.close());
+  const peerEndpoint = `127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const boot = { member: bob, bootKey: old.bootKey };
+  const dial = createDial({
+    identity,
+    limits: defaultLimits,
+    wayTo: () => ({ boot, peerEndpoint }),
+  });
+  expect([await dial(bob, "db "), await dial(bob, "db ")]).toEqual(["old-release", "old-release"]);
+  expect(tries).toBe(1);
+  expect((await Promise.all(heard)).join("")).not.toContain("db");
+});
