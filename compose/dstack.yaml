@@ -54,6 +54,7 @@ services:
       ROOT_PASSWORD: "none"
       # Services of your own: files of the image, separated by commas.
       SERVICES: ""
+      SERVICES_OFF: ""
       # PostgreSQL, for a mirror of events and jobs; this file is public, so the password has its own place.
       DATABASE_URL: ""
       # A Kubo node's RPC API, which keeps the members' files in place of their disks.
@@ -81,6 +82,7 @@ services:
       # Whose web pages may write, and how many requests a second one caller may make.
       CORS_ORIGINS: ""
       RATE_LIMIT: ""
+      TRUSTED_PROXIES: ""
       # This container's: the rest of the file goes with them.
       HTTP_HOST: "0.0.0.0"
       HTTP_PORT: "8080"

@@ -100,6 +100,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} last read the contract {{ $value | humanizeDuration }} ago"
           description: Writes go on, but no other leader can be named. Look at its RPC endpoints.
+      - alert: PartAway
+        expr: dstack_cluster_part_away{part!="chain"} == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} does not reach the {{ $labels.part }}"
+          description: "{{ $labels.affects }}. /health?verbose says why."
       - alert: WalletNearlyEmpty
         expr: dstack_cluster_wallet_leader_changes < 20
         for: 5m

@@ -19,6 +19,7 @@ import { startDaemons } from "./runtime/hosting/daemons.ts";
 import { newNodeState } from "./runtime/nodeState.ts";
 import { sha256Chain } from "./storage/digest.ts";
 import { openJournal } from "./storage/journal.ts";
+import { loggingCounts } from "./telemetry/debugLog.ts";
 import { watchNode } from "./telemetry/gauges.ts";
 import { withSlots } from "./telemetry/withSlots.ts";
 import { createBootIdentity } from "./transport/identity.ts";
@@ -36,17 +37,22 @@ const handOverMsMax = 2_000;
  * @throws StorageError, ListenError: what no waiting would mend
  */
 export async function startNode(options: NodeOptions): Promise<Node> {
-  const { config, version, metrics } = options;
+  const { config, version } = options;
+  const isDebug = config.logLevel === "debug";
+  const metrics = isDebug
+    ? { ...options.metrics, count: loggingCounts(options.metrics.count, options.log) }
+    : options.metrics;
   const { tls, tlsKey } = await clientTls(options);
   const identity = await createBootIdentity();
   const { bootKey } = identity;
   const endpoint = hasPlaceholders(config.endpoint) ? null : config.endpoint;
   const startedMs = performance.now();
-  const nodeState = newNodeState({ bootKey, endpoint, version, startedMs });
+  const nodeState = newNodeState({ bootKey, endpoint, version, startedMs }, metrics.count);
   const log = withSlots(
     options.log,
     () => nodeState.identity?.wallet,
     (wallet) => nodeState.member?.chainView()?.view.members.find(({ id }) => id === wallet)?.slot,
+    isDebug,
   );
   const journal = await openJournal({
     directory: config.dataDir,
@@ -61,6 +67,7 @@ export async function startNode(options: NodeOptions): Promise<Node> {
   const parts: NodeParts = {
     ...options,
     log,
+    metrics,
     identity,
     tlsKey,
     journal,

@@ -22,7 +22,7 @@ async function main(): Promise<void> {
   const { readFiles } = await import("./files.ts");
   const { exitBadConfiguration, startNode } = await import("./compose.ts");
   const { loadServices } = await import("./parts/services.ts");
-  const read = readConfig(process.env);
+  const read = readConfig(process.env, process.argv.slice(2));
   const log = createLogger({ level: read.ok ? read.config.logLevel : "info" });
   const found = readFiles(read.ok ? read.config : read.files, log);
   if (!read.ok || !found.ok) {
@@ -48,7 +48,7 @@ async function main(): Promise<void> {
   });
   const metrics = createMetrics();
   const { files } = found;
-  const services = await loadServices(config.services, config);
+  const services = await loadServices(config.services, config, config.servicesOff);
   const node = await startNode({ config, files, services, version, log, metrics, onHalt: end });
   let stopping = false;
   stop = (signal) => {

@@ -186,7 +186,7 @@ test("it says that the chain is away, while writes go on", async () => {
   await cluster.stopChain();
   await expect
     .poll(() => page.locator(".concerns").textContent(), { timeout: 90_000 })
-    .toMatch(/Writes go on, but a change of leader waits/);
+    .toMatch(/The chain is away for slots? .* since .*: writes go on/);
   await increment(url(0));
   await cluster.startChain();
 });

@@ -85,13 +85,13 @@ test("no file but main reads the environment", () => {
 describe("what clients can do is known to the services alone", () => {
   const others = files.filter((file) => moduleOf(file) !== "services");
 
-  test("nobody but parts imports from there, and only the registry", () => {
+  test("nobody but parts imports from there, and only the list of services", () => {
     const imported = others.flatMap((file) =>
       importsOf(root, file)
         .filter((specifier) => specifier.includes("/services/"))
         .map((specifier) => `${moduleOf(file)} -> ${specifier}`),
     );
-    expect(new Set(imported)).toEqual(new Set(["parts -> ../services/registry.ts"]));
+    expect(new Set(imported)).toEqual(new Set(["parts -> ../services/load.ts"]));
   });
 
   test("no other file says one of their paths", () => {

@@ -29,7 +29,7 @@ import { agree } from "./endpoints/agree.ts";
 import { disagreements } from "./endpoints/disagreements.ts";
 import { type Endpoints, failover } from "./endpoints/failover.ts";
 import { asAgainstLag, asAgainstLimits } from "./endpoints/machines.ts";
-import { type Endpoint, rpcEndpoint } from "./endpoints/rpc.ts";
+import { type Endpoint, kindOf, rpcEndpoint } from "./endpoints/rpc.ts";
 import { feeKeeper } from "./wallet/fees.ts";
 import { type Funds, watchFunds } from "./wallet/funds.ts";
 import { sharedWallets } from "./wallet/sharedWallet.ts";
@@ -90,7 +90,7 @@ export async function openChain(options: ChainOptions): Promise<ClusterChain> {
   const { callTimeoutMs = 2_000, minedTimeoutMs = 30_000 } = options;
   const contract = options.contract.toLowerCase();
   const open = (url: string, at: number) =>
-    asAgainstLag(counted(rpcEndpoint(url, at, callTimeoutMs), count));
+    asAgainstLag(counted(rpcEndpoint(url, at, callTimeoutMs), count, options.log));
   const each = rpcUrls.map(open);
   // For questions to a quorum. Where one answer is enough, the next endpoint is asked instead of waiting for a busy one.
   const endpoints = each.map(asAgainstLimits);
@@ -172,12 +172,22 @@ export async function openChain(options: ChainOptions): Promise<ClusterChain> {
   };
 }
 
-function counted({ name, call }: Endpoint, count: Count): Endpoint {
+function counted({ name, call }: Endpoint, count: Count, log: Log): Endpoint {
   return {
     name,
-    call(method, ...args) {
+    async call(method, ...args) {
       count("rpc_requests_total", { method });
-      return call(method, ...args);
+      const sinceMs = performance.now();
+      let outcome = "answered";
+      try {
+        return await call(method, ...args);
+      } catch (error) {
+        outcome = kindOf(error);
+        throw error;
+      } finally {
+        const ms = Math.round(performance.now() - sinceMs);
+        log.debug({ endpoint: name, method, outcome, ms }, "the chain was asked");
+      }
     },
   };
 }

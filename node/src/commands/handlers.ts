@@ -44,7 +44,10 @@ export function handle(
 ): Outcome | Steps<Outcome> {
   const candidates = Object.hasOwn(own, service) ? own : added;
   const handler = Object.hasOwn(candidates, service) ? candidates[service] : undefined;
-  if (handler === undefined) return { kind: "refused", reason: `no service is named "${service}"` };
+  if (handler === undefined) {
+    const reason = `no service is named "${service}" at the leader: expected the same services at all members`;
+    return { kind: "refused", reason };
+  }
   return handler(transaction, command, isRepeated);
 }
 

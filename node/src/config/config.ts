@@ -7,6 +7,7 @@
 import { z } from "zod";
 import { type TcbStatus, tcbStatuses } from "../runtime/attestation.ts";
 import { disagreements } from "./disagreements.ts";
+import { otherNames, variablesIn, withOwnNames } from "./otherNames.ts";
 import {
   placeholderProblems,
   readDomain,
@@ -30,6 +31,7 @@ import {
   readDatabase,
   readHost,
   readHostAndPort,
+  readNetworks,
   readOrigin,
   readOrigins,
   readOriginWithLogin,
@@ -42,7 +44,8 @@ import {
   withPassword,
 } from "./values.ts";
 
-export type LogLevel = "debug" | "info" | "warn" | "error" | "silent";
+const logLevels = ["debug", "info", "warn", "error", "silent"] as const;
+export type LogLevel = (typeof logLevels)[number];
 
 export type Config = {
   readonly rpcUrls: readonly string[];
@@ -65,6 +68,8 @@ export type Config = {
   readonly corsOrigins: readonly string[];
   /** Maximum requests per second from one caller; null if only the response time limits them. */
   readonly rateLimit: number | null;
+  /** Addresses and networks, such as 10.0.0.0/8, whose `X-Forwarded-For` is believed. */
+  readonly trustedProxies: readonly string[];
   readonly httpHost: string;
   readonly httpPort: number;
   /** Connections come through dstack's gateway, which passes on only so many. */
@@ -118,6 +123,8 @@ export type Config = {
   readonly rootPassword: string | null;
   /** Files of modules with additional services. */
   readonly services: readonly string[];
+  /** Names of built-in services that this node does not load. */
+  readonly servicesOff: readonly string[];
   /** A PostgreSQL database for a mirror of events and jobs; null for none. */
   readonly databaseUrl: string | null;
   /** The http origin of a Kubo node that stores this member's files; null to store them on its disk. */
@@ -222,7 +229,14 @@ const schema = z.object({
     readOrigins,
   ).default([]),
   RATE_LIMIT: wholeNumber(1, 1_000_000).optional(),
+  TRUSTED_PROXIES: text(
+    "addresses or networks such as 10.0.0.0/8, separated by commas",
+    readNetworks,
+  ).default([]),
   SERVICES: text("files, separated by commas", (value) => value.split(",")).default([]),
+  SERVICES_OFF: text("names, separated by commas", (value) =>
+    value.split(",").map((name) => name.trim()),
+  ).default([]),
   DATABASE_URL: url("postgres://user:password@host/database", readDatabase).optional(),
   DATABASE_PASSWORD: secret("a password", (value) => value).optional(),
   IPFS_API_URL: url("an http URL without a path", readOriginWithLogin).optional(),
@@ -240,7 +254,7 @@ const schema = z.object({
   CHAIN_POLL_MS: wholeNumber(50, 3_600_000).default(60_000),
   QUOTE_AGE_MS_MAX: wholeNumber(10_000, 86_400_000).default(600_000),
   DURABILITY: oneOf(["fsync", "none"]).default("fsync"),
-  LOG_LEVEL: oneOf(["debug", "info", "warn", "error", "silent"]).default("info"),
+  LOG_LEVEL: text(logLevels.join(" or "), readLogLevel).default("info"),
 });
 
 /** Every variable that a node reads. */
@@ -250,25 +264,37 @@ export type Schema = typeof schema;
 export type Environment = Readonly<Record<string, string | undefined>>;
 type Variables = z.output<typeof schema>;
 
-/** Reads the whole environment, and ignores variables that do not concern a node. */
-export function readConfig(environment: Environment): ConfigRead {
-  const set = withGatewayDomain(
-    Object.fromEntries(Object.entries(environment).filter(([, value]) => value !== "")),
-  );
+/**
+ * Reads the whole environment, and ignores variables that do not concern a node.
+ *
+ * @param args the node's command line
+ */
+export function readConfig(environment: Environment, args: readonly string[] = []): ConfigRead {
+  const given = Object.fromEntries(Object.entries(environment).filter(([, value]) => value !== ""));
+  const options = variablesIn(args);
+  const own = withOwnNames({ ...given, ...options.set }, fits);
+  const set = withGatewayDomain(own.set);
   const read = schema.safeParse(set);
-  const unknown = unknownVariables(Object.keys(set), variableNames);
+  const unknown = unknownVariables(
+    Object.keys(set).filter((name) => !otherNames.includes(name)),
+    variableNames,
+  );
   const problems = [
     ...(read.error?.issues ?? []).map(({ path, message }) => `${path.join(".")}: ${message}`),
     ...placeholderProblems(set),
     ...disagreements(schema, set),
     ...unknown.problems,
   ];
-  const { warnings } = unknown;
+  const warnings = [...options.warnings, ...own.warnings, ...unknown.warnings];
   if (!read.success || problems.length > 0) {
     // One of the unknown variables may be the one that is missing.
     return { ok: false, problems: [...problems, ...warnings], files: filesOf(set) };
   }
   return { ok: true, config: configOf(read.data), warnings };
+}
+
+function fits(name: string, value: string): boolean {
+  return schema.shape[name as keyof Variables].safeParse(value).success;
 }
 
 /** For these variables, any text is accepted as a path. */
@@ -324,7 +350,9 @@ function configOf(variables: Variables): Config {
     rootPassword: variables.ROOT_PASSWORD ?? null,
     corsOrigins: variables.CORS_ORIGINS,
     rateLimit: variables.RATE_LIMIT ?? null,
+    trustedProxies: variables.TRUSTED_PROXIES,
     services: variables.SERVICES,
+    servicesOff: variables.SERVICES_OFF,
     databaseUrl: withPassword(variables.DATABASE_URL, variables.DATABASE_PASSWORD),
     ipfsApiUrl: variables.IPFS_API_URL ?? null,
     dockerSocket: variables.DOCKER_SOCKET ?? null,
@@ -359,6 +387,15 @@ function readTcbPolicy(value: string): TcbStatus[] | undefined {
   const found = value.split(",").map((one) => tcbStatuses.find((known) => known === one.trim()));
   const statuses = found.filter((status) => status !== undefined);
   return statuses.length === found.length ? statuses : undefined;
+}
+
+/** Also as Python spells them. */
+function readLogLevel(value: string): LogLevel | undefined {
+  const level = value
+    .toLowerCase()
+    .replace(/^warning$/, "warn")
+    .replace(/^critical$/, "error");
+  return logLevels.find((known) => known === level);
 }
 
 function majority(count: number): number {

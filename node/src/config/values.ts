@@ -1,6 +1,7 @@
 /** Reads the value of one variable, or reports what was expected and what was found. */
 
 import { X509Certificate } from "node:crypto";
+import { isIP } from "node:net";
 import { z } from "zod";
 import { pemIn } from "../textFile.ts";
 
@@ -51,7 +52,9 @@ export function readUrl(value: string): string | undefined {
 }
 
 /** Checks every part, because the driver's error would show a value that it cannot read. */
-export function readDatabase(value: string): string | undefined {
+export function readDatabase(given: string): string | undefined {
+  // SQLAlchemy names its driver in the scheme.
+  const value = given.replace(/^(postgres(?:ql)?)\+\w+:/, "$1:");
   const parsed = URL.parse(value);
   if (parsed === null || !/^postgres(ql)?:$/.test(parsed.protocol)) return undefined;
   try {
@@ -96,12 +99,24 @@ function readHttpOrigin(value: string): string | undefined {
   return readUrl(parsed.origin);
 }
 
-/** In the form that browsers use in the `Origin` header. */
+/** In the form that browsers use in the `Origin` header. The list may be JSON. */
 export function readOrigins(value: string): readonly string[] | undefined {
-  const origins = value.split(",").map((one) => one.trim());
+  if (value === "[]") return [];
+  const list = /^\[(.*)\]$/s.exec(value)?.[1]?.replaceAll('"', "") ?? value;
+  const origins = list.split(",").map((one) => one.trim());
   return origins.every((one) => readUrl(one) && URL.parse(one)?.origin === one)
     ? origins
     : undefined;
+}
+
+/** IP addresses, each with or without the length of a prefix. */
+export function readNetworks(value: string): readonly string[] | undefined {
+  const networks = value.split(",").map((one) => one.trim());
+  const isNetwork = (text: string): boolean => {
+    const [, address = "", bits = "0"] = /^([0-9a-fA-F:.]+)(?:\/([0-9]{1,3}))?$/.exec(text) ?? [];
+    return isIP(address) !== 0 && Number(bits) <= (isIP(address) === 4 ? 32 : 128);
+  };
+  return networks.every(isNetwork) ? networks : undefined;
 }
 
 export function readAgent(value: string): string | undefined {

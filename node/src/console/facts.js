@@ -1,5 +1,5 @@
 /** Derives facts from a report: who leads, who is in touch, how many more may fail. */
-import { duration, slotList, slotName } from "./format.js";
+import { duration, slotList, slotName, timeOf } from "./format.js";
 
 /** Members report several times a second. */
 const touchMs = 2_000;
@@ -106,14 +106,28 @@ export function channelsBy({ status, peers }, reports) {
   return (from, to) => words.get(from.wallet)?.find(({ wallet }) => wallet === to.wallet);
 }
 
+/** One sentence for each part that is away, at this node or at others: the longest outage speaks for all. */
+function outages(own, reports) {
+  const others = [...reports.values()].flatMap((one) => one?.status ?? []);
+  const statuses = [own, ...others.filter(({ node }) => node.wallet !== own.node.wallet)];
+  const all = statuses.flatMap(({ node, away = [] }) =>
+    away.map((outage) => ({ ...outage, slot: node.slot })),
+  );
+  all.sort((a, b) => a.since.localeCompare(b.since));
+  return [...Map.groupBy(all, ({ part }) => part).values()].map((same) => {
+    const [{ part, since, affects, reason }] = same;
+    const slots = same.flatMap(({ slot }) => slot ?? []);
+    const where = slots.length === 0 ? "" : ` for ${slotList(slots)}`;
+    return `the ${part} is away${where} since ${timeOf(Date.parse(since))}: ${affects} (${reason})`;
+  });
+}
+
 /** Warnings for the operator, as sentences. */
-export function concerns({ status, health, members }) {
+export function concerns({ status, health, members }, reports = new Map()) {
   const refused = (members ?? []).filter(({ attestation }) => attestation === "refused");
   return [
     health.ok ? null : health.reason,
-    status.chain.problem === undefined
-      ? null
-      : `writes go on, but a change of leader waits: ${status.chain.problem}`,
+    ...outages(status, reports),
     status.chain.disagreeing.length === 0
       ? null
       : `RPC endpoints say otherwise than a quorum: ${status.chain.disagreeing.join(", ")}`,

@@ -52,7 +52,7 @@ function summary() {
     tell,
     update(report, reports) {
       tell(headline(report, reports));
-      show(concerns(report));
+      show(concerns(report, reports));
     },
   };
 }
@@ -120,7 +120,7 @@ function changes() {
   const list = h("ol", { class: "changes" });
   const show = keepList(
     list,
-    ({ mandate }) => mandate,
+    ({ mandate, leader, how }) => `${mandate} ${leader} ${how}`,
     ({ leader, how, timeMs, block, mandate }) => ({
       element: h(
         "li",

@@ -15,6 +15,9 @@ export type NodeAttestation = AttestationParts & {
   readonly present: (nonce: string | null) => Promise<Attestation>;
 };
 
+const withoutPccs =
+  "revocations are not seen, and no quote is accepted once the kept collateral and COLLATERAL_GRACE_MS have run out";
+
 /** Proves this boot to members and clients, and verifies theirs. */
 export function attestBoots(
   { config, files, identity, tlsKey, nodeState, log, metrics, signal }: NodeParts,
@@ -37,6 +40,7 @@ export function attestBoots(
     onOwnProof: (problem) => {
       nodeState.attestation = problem;
     },
+    onCollateral: nodeState.dependencies.add("PCCS", withoutPccs),
     log: log.child({ part: "attestation" }),
     count: metrics.count,
     signal,

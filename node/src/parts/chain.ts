@@ -2,6 +2,7 @@ import { type ClusterChain, openChain } from "../chain/chain.ts";
 import { registrationOf } from "../chain/contract/registration.ts";
 import { type Watch, watchChain } from "../chain/contract/watch.ts";
 import { addressWith } from "../config/placeholders.ts";
+import type { NoteProblem } from "../framework/atMember.ts";
 import type { ProveBoot, Verdicts } from "../runtime/attestation.ts";
 import { isCalm } from "../runtime/calls/leading.ts";
 import { enrol } from "../runtime/contract/enrol.ts";
@@ -13,17 +14,27 @@ import type { Enclave } from "../tee/own/enclave.ts";
 import type { NodeParts } from "./nodeParts.ts";
 
 const weiPerGwei = 1_000_000_000n;
+const withoutChain =
+  "writes go on, but changes of leader and members wait, and so do events and payments";
+const withLagLimit =
+  "writes stop after MAX_CHAIN_LAG_MS; changes of leader and members, events and payments wait";
+
+function noteOfChain({ config, nodeState }: Pick<NodeParts, "config" | "nodeState">): NoteProblem {
+  const affects = config.maxChainLagMs === null ? withoutChain : withLagLimit;
+  return nodeState.dependencies.add("chain", affects);
+}
 
 /**
  * Resolves once the endpoints agree that the contract exists. @throws
  * ChainError chain.wrongContract
  */
-export function findContract(
-  { config, log, metrics, onWaiting, signal }: NodeParts,
+export async function findContract(
+  { config, log, metrics, nodeState, onWaiting, signal }: NodeParts,
   { wallet, keyProof }: Enclave,
 ): Promise<ClusterChain> {
   onWaiting("the chain");
-  return openChain({
+  const note = noteOfChain({ config, nodeState });
+  const chain = await openChain({
     rpcUrls: config.rpcUrls,
     rpcQuorum: config.rpcQuorum,
     confirmations: config.confirmations,
@@ -34,9 +45,14 @@ export function findContract(
     digest: sha256Chain,
     log: log.child({ part: "chain" }),
     count: metrics.count,
-    onWaiting: (reason) => onWaiting(`the chain: ${reason}`),
+    onWaiting(reason) {
+      note(reason);
+      onWaiting(`the chain: ${reason}`);
+    },
     signal,
   });
+  note(null);
+  return chain;
 }
 
 /**
@@ -59,6 +75,7 @@ export function watchContract(
   });
   const mandates = keepMandates(chain.readMandates, log);
   nodeState.mandates = mandates;
+  const note = noteOfChain({ config, nodeState });
   return watchChain({
     chain,
     // Writes are refused when the view is too old, so read often enough.
@@ -66,12 +83,19 @@ export function watchContract(
     isCalm: () => isCalm(member.runner.replica()),
     onView: (view) => {
       nodeState.chainProblem = null;
+      note(null);
+      const { mandate, leader, confirmed } = view.view;
+      log.debug(
+        { block: Number(view.block.number), mandate, leader, confirmed },
+        "the contract was read",
+      );
       member.onView(view);
       reattest.onView(view);
       mandates.onView(view);
     },
     onError: ({ fault, message }) => {
       nodeState.chainProblem = message;
+      note(message);
       log.warn({ fault }, "the contract could not be read");
     },
     signal,

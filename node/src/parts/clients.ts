@@ -2,7 +2,8 @@ import { type HttpServer, startHttp } from "../http/server.ts";
 import type { ServerTls } from "../http/tls.ts";
 import { createService } from "../runtime/calls/answers.ts";
 import type { Service } from "../runtime/service.ts";
-import { aliases } from "../services/registry.ts";
+import { aliases, summaries } from "../services/load.ts";
+import { loggingCalls } from "../telemetry/debugLog.ts";
 import { certifyClient } from "../transport/certificate.ts";
 import { admitWorkload, attestTo } from "./attestation.ts";
 import type { NodeParts } from "./nodeParts.ts";
@@ -16,7 +17,8 @@ export type Clients = { readonly service: Service; readonly http: HttpServer };
 export async function serveClients(parts: NodeParts, tls: ServerTls | null): Promise<Clients> {
   const { config, services, log, metrics, nodeState } = parts;
   const { count, observe } = metrics;
-  const service = createService({
+  const isDebug = config.logLevel === "debug";
+  const plain = createService({
     nodeState,
     nowMs: () => performance.now(),
     callMsMax: config.callMsMax,
@@ -27,10 +29,13 @@ export async function serveClients(parts: NodeParts, tls: ServerTls | null): Pro
     count,
     loopDelayMs: metrics.loopDelayMs,
   });
+  const service = isDebug ? loggingCalls(plain, log.child({ part: "calls" })) : plain;
   const http = await startHttp({
     service,
     services,
     aliases,
+    servicesOff: config.servicesOff,
+    summaries,
     callContract: async (to, data) => (await parts.callContract?.(to, data)) ?? null,
     certifyClient,
     host: config.httpHost,
@@ -38,6 +43,8 @@ export async function serveClients(parts: NodeParts, tls: ServerTls | null): Pro
     isBehindGateway: config.isBehindGateway,
     origins: config.corsOrigins,
     rateLimit: config.rateLimit,
+    trustedProxies: config.trustedProxies,
+    logsRequests: isDebug,
     tls,
     log: log.child({ part: "http" }),
     count,

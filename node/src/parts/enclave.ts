@@ -1,22 +1,51 @@
 import { wronglyLeftToHost } from "../config/leftToHost.ts";
+import { reasonOf } from "../errors.ts";
 import { type Enclave, openEnclave } from "../tee/own/enclave.ts";
 import type { NodeParts } from "./nodeParts.ts";
 
+const withoutAgent =
+  "no new quotes or secrets: this node cannot start, and members refuse its new channels once its last quote is old";
+
 /** Resolves once the guest agent has returned this node's identity. */
-export function askGuestAgent({
+export async function askGuestAgent({
   config,
   files,
   log,
+  nodeState: { dependencies },
   onWaiting,
   signal,
 }: NodeParts): Promise<Enclave> {
-  return openEnclave({
+  const note = dependencies.add("guest agent", withoutAgent);
+  const enclave = await openEnclave({
     endpoint: config.dstackEndpoint,
     walletSecret: files.walletSecret,
     log: log.child({ part: "tee" }),
-    onWaiting: (reason) => onWaiting(`the guest agent: ${reason}`),
+    onWaiting(reason) {
+      note(reason);
+      onWaiting(`the guest agent: ${reason}`);
+    },
     signal,
   });
+  note(null);
+
+  async function noted<Result>(call: Promise<Result>): Promise<Result> {
+    try {
+      const result = await call;
+      note(null);
+      return result;
+    } catch (error) {
+      note(reasonOf(error));
+      throw error;
+    }
+  }
+
+  // Minutes pass between two quotes. A key that nothing uses is the cheapest thing to ask for.
+  dependencies.addProbe(() => noted(enclave.secret("health")));
+  return {
+    ...enclave,
+    quote: (reportData) => noted(enclave.quote(reportData)),
+    secret: (path) => noted(enclave.secret(path)),
+  };
 }
 
 /** Whether the host may choose whom this node trusts. The host would then control this member. */

@@ -15,7 +15,7 @@ import { hereAt, type MemberServices } from "../runtime/hosting/atMember.ts";
 import { type Member, startMember } from "../runtime/member.ts";
 import { hereOf } from "../runtime/nodeState.ts";
 import { written } from "../runtime/proofs/proof.ts";
-import { aliases, formerIncrementAt } from "../services/registry.ts";
+import { aliases, formerIncrementAt } from "../services/load.ts";
 import { makeSalt, sha256Bytes, sha256Chain, sha256Tree } from "../storage/digest.ts";
 import type { Enclave } from "../tee/own/enclave.ts";
 import { walletOf } from "../tee/own/wallet.ts";
@@ -77,7 +77,7 @@ export async function becomeMember(
 
 /** The interface for services that run on this member. */
 export function placeForServices(
-  { config, services, log, signal }: NodeParts,
+  { config, services, log, nodeState, signal }: NodeParts,
   enclave: Enclave,
   { call, chainId, contract }: ClusterChain,
   member: Member,
@@ -94,6 +94,7 @@ export function placeForServices(
     signText: (text) => signText(enclave.wallet, text),
     quoteText: (text) => enclave.quote(sha256(Buffer.from(text))),
     chain: { chainId, contract, confirmations: config.confirmations },
+    dependsOn: nodeState.dependencies.add,
     serve: http.answer,
     catchUp: () => service.query("linearizable", () => undefined),
     carryOut: (request) => service.command(request, true),

@@ -5,33 +5,30 @@ import { resolve } from "node:path";
 import { pathToFileURL } from "node:url";
 import { ClusterError, reasonOf } from "../errors.ts";
 import type { AnyService } from "../framework/anyService.ts";
-import { type Outside, servicesWith } from "../services/registry.ts";
+import { loadBuiltIn, nothingOutside, type Outside, refuseSwitchingOff } from "../services/load.ts";
 
 export type ServicesFault = { readonly code: "services.unusable" };
 export class ServicesError extends ClusterError<ServicesFault> {}
 
-const nothing: Outside = {
-  databaseUrl: null,
-  ipfsApiUrl: null,
-  reputationBook: null,
-  dockerSocket: null,
-  capacity: "open",
-};
-
 /**
  * @param files modules that export one or more services
+ * @param off names of built-in services to leave out
  * @throws ServicesError with the file's name, and what was expected
  */
 export async function loadServices(
   files: readonly string[],
-  outside: Outside = nothing,
+  outside: Outside = nothingOutside,
+  off: readonly string[] = [],
 ): Promise<readonly AnyService[]> {
+  const refusal = refuseSwitchingOff(off, outside);
+  if (refusal !== null)
+    throw new ServicesError({ code: "services.unusable" }, `SERVICES_OFF: ${refusal}`);
+  const own = await loadBuiltIn(outside, off);
   const loaded = (await Promise.all(files.map(load))).flat();
   for (const [at, { name }] of loaded.entries()) {
     const isTwice = loaded.findIndex((other) => other.name === name) < at;
     if (isTwice) throw unusable(`two services are named "${name}"`);
   }
-  const own = servicesWith(outside);
   return [...own.filter(({ name }) => loaded.every((other) => other.name !== name)), ...loaded];
 }
 

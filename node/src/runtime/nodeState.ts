@@ -5,6 +5,8 @@ import { CallError } from "./calls/calls.ts";
 import type { Mandates } from "./contract/mandates.ts";
 import type { MemberServices } from "./hosting/atMember.ts";
 import type { Member } from "./member.ts";
+import type { Count } from "./ports.ts";
+import { createDependencies, type Dependencies } from "./report/dependencies.ts";
 
 /** Filled as the node starts. Only `compose.ts` and `parts/` write to it. */
 export type NodeState = {
@@ -29,6 +31,7 @@ export type NodeState = {
   } | null;
   /** Why the last read of the contract failed; null if it succeeded. */
   chainProblem: string | null;
+  readonly dependencies: Dependencies;
   member: Member | null;
   /** The interface for services. Available as soon as the member is. */
   here: MemberServices | null;
@@ -52,12 +55,14 @@ export function hereOf({ here, waitingFor }: NodeState): MemberServices {
 /** The state of a process that has just started and knows nothing of the outside yet. */
 export function newNodeState(
   self: Pick<NodeState, "bootKey" | "endpoint" | "version" | "startedMs">,
+  count: Count = () => undefined,
 ): NodeState {
   return {
     ...self,
     identity: null,
     chain: null,
     chainProblem: null,
+    dependencies: createDependencies(count),
     member: null,
     here: null,
     verdicts: null,

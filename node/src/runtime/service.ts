@@ -14,6 +14,7 @@ import type { AtMember } from "./hosting/atMember.ts";
 import type { PeerTraffic } from "./ports.ts";
 import type { Signed } from "./proofs/proof.ts";
 import type { Receipt } from "./proofs/receipt.ts";
+import type { Outage, PartStatus } from "./report/dependencies.ts";
 import type { LiveReport } from "./report/live.ts";
 
 /**
@@ -71,6 +72,8 @@ export type NodeStatus = {
     readonly problem?: string;
   };
   readonly uptimeMs: number;
+  /** The parts outside the node that do not answer, if there are any. */
+  readonly away?: readonly Outage[];
   /** The reason why the node waits, if it does. */
   readonly waitingFor?: string;
   /** Why this node's transactions fail or wait, or soon will for lack of funds. */
@@ -237,6 +240,8 @@ export type Service = {
   /** Proves what a client's key holds now, or held a little later. May wait for the next checkpoint. */
   proof(key: Bytes): Promise<Signed>;
   health(): Health;
+  /** The parts outside the node that it has used, such as the chain. */
+  parts(): Promise<readonly PartStatus[]>;
   /** The interface for a service that runs on this member. @throws CallError node.unavailable */
   at(definition: AnyService): AtMember;
   /**

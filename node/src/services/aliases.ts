@@ -80,6 +80,6 @@ export const aliases: readonly Alias[] = [
   { route: "GET /api/benchmarks/data", to: "GET /api/v1/benchmark" },
   { route: "POST /api/benchmarks/start", to: "POST /api/v1/benchmark/start" },
   { route: "POST /api/benchmarks/stop", to: "POST /api/v1/benchmark/stop" },
-  { route: "GET /api/dashboard/stats", to: "GET /ws/metrics" },
+  { route: "GET /api/dashboard/stats", to: "GET /summary" },
   { route: "GET /api/p2p/stats", to: "GET /peers/stats" },
 ];

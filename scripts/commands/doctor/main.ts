@@ -43,11 +43,12 @@ async function examineLocal(
   const diagnoses = await lookAtLocal(layout, timeoutMs);
   const { DATABASE_URL = "", DATABASE_PASSWORD } = process.env;
   if (DATABASE_URL === "") return diagnoses;
-  if (readDatabase(DATABASE_URL) === undefined) {
+  const database = readDatabase(DATABASE_URL);
+  if (database === undefined) {
     const remedy = "expected postgres://user:password@host/database";
     return [...diagnoses, ill("database", "DATABASE_URL cannot be read", remedy)];
   }
-  const url = withPassword(DATABASE_URL, DATABASE_PASSWORD || undefined) ?? DATABASE_URL;
+  const url = withPassword(database, DATABASE_PASSWORD || undefined) ?? database;
   return [...diagnoses, ...(await lookAtDatabase(url, { timeoutMs, isBesideNodes: true }))];
 }
 

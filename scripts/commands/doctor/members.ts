@@ -65,6 +65,11 @@ function gas({ name, member: { id } }: Subject, balance: bigint, daily: bigint):
 const statusSchema = z.object({
   waitingFor: z.string().optional(),
   attestation: z.string().optional(),
+  away: z
+    .array(
+      z.object({ part: z.string(), since: z.string(), reason: z.string(), affects: z.string() }),
+    )
+    .default([]),
 });
 
 /** Whether the member serves clients. If not, the reasons are its own. */
@@ -77,8 +82,18 @@ export async function lookAtClients(
   const check = `${name}: clients`;
   const line = lineTo(endpoint, timeoutMs);
   const health = await line.ask(z.unknown(), "/health");
-  if (health.kind === "answer") return well(check, `${endpoint} serves`);
   const status = await line.ask(statusSchema, "/status");
+  if (health.kind === "answer") {
+    const away = (status.kind === "none" ? [] : status.value.away).map(
+      ({ part, since, reason, affects }) => `the ${part} since ${since} (${reason}): ${affects}`,
+    );
+    if (away.length === 0) return well(check, `${endpoint} serves`);
+    return ill(
+      check,
+      `${endpoint} serves, but without ${away.join("; and without ")}`,
+      "mend that, and look again",
+    );
+  }
   if (status.kind === "none") return ill(check, `${endpoint}${health.reason}`, ifUnreachable);
   const { waitingFor = "", attestation = "" } = status.value;
   const others = [

@@ -191,6 +191,45 @@ test("members vote one by one, take a vote back, and the deciding vote starts th
   expect(after.view).toMatchObject({ mandate: view.mandate + 1, leader: successor.id });
 });
 
+test("the voters of a change of leader are those who decided it, whatever blocks are read", async () => {
+  const { members } = await chainOf(0).read();
+  const slotsOf = (...nodes: number[]) =>
+    members.filter(({ id }) => nodes.map(walletOf).includes(id)).map(({ slot }) => slot);
+  async function votersAfter(
+    change: (
+      against: { mandate: Mandate; successorSlot: number },
+      leader: MemberId | null,
+    ) => Promise<void>,
+  ) {
+    const { view } = await chainOf(0).read();
+    await change(
+      { mandate: view.mandate, successorSlot: (await slotOtherThanLeader()).slot },
+      view.leader,
+    );
+    const { number } = (await chainOf(0).read()).block;
+    const [alone] = await chainOf(0).readMandates(number, number);
+    expect((await chainOf(0).readMandates(0n, number)).at(-1)).toEqual(alone);
+    return alone?.voters;
+  }
+
+  const bySignatures = await votersAfter(async (against, leader) => {
+    await chainOf(1).castVote({ ...against, noConfidence: true });
+    const statement = { ...against, deadline: Math.floor(Date.now() / 1_000) + 3_600 };
+    await chainOf(0).submitNoConfidence({
+      ...statement,
+      signatures: await votes(statement, leader, [0, 2]),
+    });
+  });
+  expect(bySignatures).toEqual(slotsOf(0, 2));
+  const oneByOne = await votersAfter(async (against) => {
+    await chainOf(0).castVote({ ...against, noConfidence: true });
+    await chainOf(0).castVote({ ...against, noConfidence: false });
+    await chainOf(1).castVote({ ...against, noConfidence: true });
+    await chainOf(2).castVote({ ...against, noConfidence: true });
+  });
+  expect(oneByOne).toEqual(slotsOf(1, 2));
+});
+
 test("votes of all members at the same time start one mandate, and no vote is lost to a nonce", async () => {
   const { view } = await chainOf(0).read();
   const successor = await slotOtherThanLeader();

@@ -178,7 +178,10 @@ test("refusals change nothing, and are repeated under their key", () => {
     idempotencyKey: "a",
     command: "1",
   });
-  const fault = { code: "command.refused", reason: 'no service is named "constructor"' };
+  const fault = {
+    code: "command.refused",
+    reason: expect.stringContaining('no service is named "constructor"'),
+  };
   expect(asked(stranger, 1)).toEqual({ kind: "refused", fault });
   expect(asked(stranger, 2)).toEqual({ kind: "refused", fault });
   expect(asked(Uint8Array.of(9), 3)).toMatchObject({ fault: { code: "command.refused" } });

@@ -168,6 +168,7 @@ export function fixture(overrides: Partial<Service> = {}): Fixture {
       return keyProof;
     },
     health: () => ({ ok: true }),
+    parts: async () => [],
     async handOver(to) {
       asked.push(["handOver", to]);
     },

@@ -14,7 +14,7 @@ test("each stands for a route that there is", () => {
   const meant = aliases.flatMap((one) => ("to" in one ? [one] : Object.values(one.each)));
   const unknown = meant.map(({ to }) => to).filter((to) => !calls.has(to));
   // The node answers these itself.
-  expect(unknown).toEqual(["GET /ws/metrics", "GET /peers/stats"]);
+  expect(unknown).toEqual(["GET /summary", "GET /peers/stats"]);
 });
 
 test("a job's new status leads to a call, and no other word does", () => {

@@ -11,11 +11,13 @@ import type { MandateBegun, ReadMandates } from "../../runtime/contract/mandates
 import { membershipAbi } from "../abi/membership.abi.ts";
 import type { Endpoints } from "../endpoints/failover.ts";
 import { answerAs, hexCount } from "../endpoints/rpc.ts";
+import { unreachable } from "../errors.ts";
 import { hexSchema } from "./viewCalls.ts";
 
 const started = AbiEvent.getSelector(AbiEvent.fromAbi(membershipAbi, "MandateStarted"));
 const cast = AbiEvent.getSelector(AbiEvent.fromAbi(membershipAbi, "NoConfidenceCast"));
 const certificate = AbiFunction.fromAbi(membershipAbi, "submitNoConfidence");
+const votersOf = AbiFunction.fromAbi(membershipAbi, "votersOf");
 
 /** The contract's `MandateReason`, in the same order. */
 const reasons = ["genesis", "no-confidence", "hand-over", "admit", "remove", "cold-start"] as const;
@@ -44,25 +46,47 @@ export function mandateReader(endpoints: Endpoints, contract: string): ReadManda
     ]);
     const logs = answerAs(logsSchema, answer, method);
     const begun = logs.filter(({ topics: [event] }) => event === started);
-    return await Promise.all(begun.map((one) => describe(endpoints, one, logs)));
+    return await Promise.all(begun.map((one) => describe(endpoints, contract, one, logs)));
   };
 }
 
 async function describe(
   endpoints: Endpoints,
+  contract: string,
   { topics: [, mandate, leader], data, blockNumber, blockTimestamp, transactionHash }: Logged,
   logs: readonly Logged[],
 ): Promise<MandateBegun> {
   const reason = reasons[Number(data)] ?? "genesis";
-  const votes = logs.filter(
-    ({ topics: [event, votedOn] }) => event === cast && votedOn === mandate - 1,
+  const timeMs = blockTimestamp == null ? null : blockTimestamp * 1_000;
+  const begun = { mandate, leader, reason, block: blockNumber, timeMs };
+  if (reason !== "no-confidence") return { ...begun, voters: [] };
+  // Single votes end a mandate in the transaction of the last one. Beside a certificate they decide nothing.
+  const lastVote = logs.findLast(
+    ({ topics: [event, votedOn], ...log }) =>
+      event === cast && votedOn === mandate - 1 && log.transactionHash === transactionHash,
   );
   const voters =
-    reason === "no-confidence" && votes.length === 0
+    lastVote === undefined
       ? await signersIn(endpoints, transactionHash)
-      : votes.map(({ topics: [, , slot] }) => slot);
-  const timeMs = blockTimestamp == null ? null : blockTimestamp * 1_000;
-  return { mandate, leader, reason, voters, block: blockNumber, timeMs };
+      : await votersUpTo(endpoints, contract, lastVote);
+  return { ...begun, voters };
+}
+
+/** The contract keeps the votes that were not withdrawn, however long ago they were cast. */
+async function votersUpTo(
+  endpoints: Endpoints,
+  contract: string,
+  { topics: [, mandate, slot] }: Logged,
+): Promise<readonly number[]> {
+  const call = { to: contract, data: AbiFunction.encodeData(votersOf, [BigInt(mandate)]) };
+  const answer = answerAs(
+    hexSchema,
+    await endpoints.call("eth_call", [call, "latest"]),
+    "eth_call",
+  );
+  const voters = slotsIn(AbiFunction.decodeResult(votersOf, answer));
+  if (!voters.includes(slot)) throw unreachable("the endpoint does not have the last vote yet");
+  return voters;
 }
 
 const transactionSchema = z.object({ input: hexSchema }).nullable();
@@ -73,6 +97,10 @@ async function signersIn(endpoints: Endpoints, hash: string): Promise<readonly n
   const found = answerAs(transactionSchema, await endpoints.call(method, [hash]), method);
   if (found === null || !found.input.startsWith(AbiFunction.getSelector(certificate))) return [];
   const [, , , bitmap] = AbiFunction.decodeData(certificate, found.input);
+  return slotsIn(bitmap);
+}
+
+function slotsIn(bitmap: bigint): readonly number[] {
   return Array.from({ length: 256 }, (_, slot) => slot).filter(
     (slot) => ((bitmap >> BigInt(slot)) & 1n) === 1n,
   );

@@ -4,6 +4,7 @@ import type { Socket } from "node:net";
 import { setTimeout as pause } from "node:timers/promises";
 import { TLSSocket } from "node:tls";
 import type { Service } from "../../runtime/service.ts";
+import { networkOfClient } from "../clientAddress.ts";
 import { callerOf } from "../etcd/tokens.ts";
 import { RequestError } from "../message/problem.ts";
 import { userOfCertificate } from "../signIn/certificate.ts";
@@ -25,6 +26,8 @@ export type RateLimit = {
 type Opening = {
   readonly token: string | undefined;
   readonly socket: Socket;
+  /** The client's address, if a trusted proxy has named it. */
+  readonly client?: string | undefined;
   /** Whether to wait for the next second. etcd's clients take a refused watch for one that has ended. */
   readonly waits: boolean;
   /** Ends the wait. */
@@ -68,8 +71,12 @@ export function createRateLimit(
     return new RequestError({ code: "request.tooMany", retryAfterMs }, message);
   }
 
-  function callerBy(token: string | undefined, socket: Socket): string | Promise<string> {
-    const address = `address ${networkOf(socket.remoteAddress)}`;
+  function callerBy(
+    token: string | undefined,
+    socket: Socket,
+    network: string,
+  ): string | Promise<string> {
+    const address = `address ${network}`;
     if (token === undefined && !(socket instanceof TLSSocket)) return address;
     // Looked up locally: to ask the leader about each invalid token would cost more than the limit saves.
     const user =
@@ -82,17 +89,18 @@ export function createRateLimit(
   }
 
   return {
-    refusalOf({ url = "", headers: { authorization }, socket }) {
+    refusalOf(request) {
+      const { url = "", headers, socket } = request;
       if (uncounted.test(url)) return null;
-      const caller = callerBy(authorization, socket);
+      const caller = callerBy(headers.authorization, socket, networkOfClient(request));
       const decide = (known: string) => {
         const waitMs = take(known);
         return waitMs > 0 ? refusal(waitMs) : null;
       };
       return typeof caller === "string" ? decide(caller) : caller.then(decide);
     },
-    async admit({ token, socket, waits, signal }) {
-      const caller = await callerBy(token, socket);
+    async admit({ token, socket, client = socket.remoteAddress, waits, signal }) {
+      const caller = await callerBy(token, socket, networkOf(client));
       for (let waitMs = take(caller); waitMs > 0; waitMs = take(caller)) {
         if (!waits) throw refusal(waitMs);
         await pause(waitMs, signal);

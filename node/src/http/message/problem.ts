@@ -35,7 +35,9 @@ export type RequestFault =
   | { readonly code: "request.methodNotAllowed"; readonly allowed: readonly string[] };
 
 /** Failures of this node: it is out of touch, or it has a bug. */
-export type NodeFault = { readonly code: "node.unhealthy" } | { readonly code: "node.failed" };
+export type NodeFault =
+  | { readonly code: "node.unhealthy"; readonly more?: object }
+  | { readonly code: "node.failed" };
 
 export class RequestError extends ClusterError<RequestFault | NodeFault> {}
 
@@ -149,7 +151,7 @@ function extensionsOf(fault: Fault): Readonly<Record<string, unknown>> {
     case "request.invalid":
       return fault.problems === undefined ? {} : { problems: fault.problems };
     case "node.unhealthy":
-      return { health: "false" };
+      return { health: "false", ...fault.more };
     case "receipt.notYet":
       return { certifiedIndex: fault.certifiedIndex };
     case "receipt.compacted":

@@ -13,7 +13,7 @@ import { printable } from "../../runtime/lib/printable.ts";
 import type { Count } from "../../runtime/ports.ts";
 import type { LiveReport } from "../../runtime/report/live.ts";
 import type { Service } from "../../runtime/service.ts";
-import { networkOf } from "../load/fairQueue.ts";
+import { networkOfClient } from "../clientAddress.ts";
 
 export const livePath = "/ws/metrics";
 
@@ -99,7 +99,7 @@ export function serveLive(
 
   return {
     welcome(request, socket, head) {
-      const network = networkOf(request.socket.remoteAddress);
+      const network = networkOfClient(request);
       sockets.handleUpgrade(request, socket, head, (opened) => {
         count("http_requests_total", { path: livePath, status: "101" });
         begin({ socket: opened, network, missed: 0 });

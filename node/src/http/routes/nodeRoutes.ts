@@ -3,6 +3,7 @@
 import type { Context } from "hono";
 import { rangeBytesMax } from "../../commands/limits.ts";
 import { quoted } from "../../errors.ts";
+import type { AnyService } from "../../framework/anyService.ts";
 import { keysThatAre } from "../../framework/command.ts";
 import { CallError, overloaded } from "../../runtime/calls/calls.ts";
 import { written } from "../../runtime/proofs/proof.ts";
@@ -11,7 +12,7 @@ import { summed } from "../../runtime/report/peersSummed.ts";
 import type { Consistency, LogPage } from "../../runtime/service.ts";
 import { type Bytes, isWithin } from "../../store/bytes.ts";
 import type { Steps } from "../../store/steps.ts";
-import { networkOf } from "../load/fairQueue.ts";
+import { networkOfClient } from "../clientAddress.ts";
 import { type Answer, answerJson, answerText } from "../message/answer.ts";
 import { readBody } from "../message/body.ts";
 import { readFields, readTexts } from "../message/jsonBody.ts";
@@ -81,7 +82,13 @@ export const nodeRoutes: readonly Endpoint[] = [
     query: { key: "a key of the store; write bytes that are not text as `%ff`" },
     handle: proof,
   },
-  { method: "GET", path: "/health", about: "200 while in touch with the cluster", handle: health },
+  {
+    method: "GET",
+    path: "/health",
+    about: "200 while in touch with the cluster; `away` names parts that do not answer; ?verbose",
+    query: { verbose: "adds the services, and each part with since when and what it affects" },
+    handle: health,
+  },
   {
     method: "GET",
     path: "/attestation",
@@ -203,7 +210,7 @@ async function proof(parts: Parts, context: Context<Bindings>): Promise<Answer> 
   const key = bytesIn(searchOf(context), "key");
   const isOpen = keysThatAre("provable", parts.services).some((keys) => isWithin(key, keys));
   if (!isOpen) await requireReadable(parts, context, key);
-  const leave = parts.proofShares.take(networkOf(context.env?.incoming?.socket.remoteAddress));
+  const leave = parts.proofShares.take(networkOfClient(context.env?.incoming));
   if (leave === null) throw overloaded("too many proofs are asked for already");
   const signed = await parts.service.proof(key).finally(leave);
   // The proof may be of a later moment, when this caller may no longer read the key.
@@ -223,12 +230,25 @@ async function requireReadable(
   refusedTo(shownIn(context))(new CallError({ code: "command.denied", reason }, reason));
 }
 
-function health({ service }: AppOptions): Answer {
+async function health({ service, services }: AppOptions, context: Context): Promise<Answer> {
+  // Other parameters are ignored: monitors add some to get past caches, and etcd's have their own.
+  const verbose = new URLSearchParams(searchOf(context)).get("verbose");
+  const isVerbose = verbose !== null && verbose !== "false" && verbose !== "0";
+  const details = isVerbose && {
+    parts: await service.parts(),
+    services: services.filter(isAtWork).map(({ name }) => name),
+  };
+  const away = service.status().away?.map(({ part }) => part);
+  const more = { ...(away && { away }), ...details };
   const now = service.health();
   // The field `health` is for monitors of etcd.
-  if (now.ok) return answerJson({ ...now, health: "true" });
-  throw new RequestError({ code: "node.unhealthy" }, now.reason);
+  if (now.ok) return answerJson({ ...now, health: "true", ...more });
+  throw new RequestError({ code: "node.unhealthy", more }, now.reason);
 }
+
+/** Others only reserve keys. */
+const isAtWork = ({ calls, daemons, timers, effects }: AnyService): boolean =>
+  calls.length + daemons.size + timers.size + effects.size > 0;
 
 /** Report data has 64 bytes, and this boot's statement takes 32 of them. */
 const nonceBytesMax = 32;

@@ -6,7 +6,7 @@ export type MandateBegun = {
   /** Slot of the new leader. */
   readonly leader: number;
   readonly reason: "genesis" | "no-confidence" | "hand-over" | "admit" | "remove" | "cold-start";
-  /** Slots of the members that voted to end the previous mandate. */
+  /** Slots of the members whose votes ended the previous mandate; none if it ended otherwise, or they are unknown. */
   readonly voters: readonly number[];
   readonly block: number;
   /** The time of that block, since the Unix epoch; null if the endpoint did not return it. */
@@ -29,19 +29,25 @@ const blocksMax = 2_000n;
 export function keepMandates(read: ReadMandates, log: Log): Mandates {
   const known = new Map<number, MandateBegun>();
   let newest: ChainView | null = null;
-  let readTo: { readonly mandate: number; readonly block: bigint } = { mandate: 0, block: -1n };
+  let readTo = { mandate: 0, leader: "", block: -1n };
   let isReading = false;
+
+  function isNews({ view }: ChainView): boolean {
+    return view.mandate !== readTo.mandate || (view.leader ?? "") !== readTo.leader;
+  }
 
   async function catchUp(): Promise<void> {
     if (isReading) return;
     isReading = true;
     try {
-      while (newest !== null && newest.view.mandate !== readTo.mandate) {
+      while (newest !== null && isNews(newest)) {
         const { view, block } = newest;
         const earliest = block.number > blocksMax ? block.number - blocksMax : 0n;
-        const from = readTo.block > earliest ? readTo.block : earliest;
+        // A reorganisation may have replaced mandates that were read before.
+        const goesOn = view.mandate > readTo.mandate && readTo.block <= block.number;
+        const from = goesOn && readTo.block > earliest ? readTo.block : earliest;
         for (const one of await read(from, block.number)) known.set(one.mandate, one);
-        readTo = { mandate: view.mandate, block: block.number };
+        readTo = { mandate: view.mandate, leader: view.leader ?? "", block: block.number };
       }
     } catch (error) {
       log.debug({ reason: String(error) }, "how mandates began could not be read");

@@ -88,6 +88,21 @@ export function onEvents<Of extends Fields & OnChain>(
   handlers.push({ id, source, timer, byAnyone, forgets });
 }
 
+/** Services that are switched off at this node. */
+const absent = new Set<string>();
+
+/** Keeps the events that these services have not had yet, and notes which they have to undo, until they run again. */
+export function keepEventsFor(services: readonly string[]): void {
+  for (const name of services) absent.add(name);
+}
+
+/** The ids of a source's handlers: those at this node, and those of absent services that have handled it before. */
+function idsFor({ chainHandlers }: Pick<WriteContext, "chainHandlers">, prefix: string): string[] {
+  const here = handlers.filter(({ source }) => source === prefix).map(({ id }) => id);
+  const others = [...absent].map((name) => `${name}/${prefix}`);
+  return [...here, ...others.filter((id) => chainHandlers.get(id) !== undefined)];
+}
+
 /** Wakes all handlers that have something to do. */
 export function wakeHandlers(
   c: Pick<WriteContext, "chainCursors" | "chainHandlers" | "at" | "now">,
@@ -107,9 +122,9 @@ export function undoEvents(
   prefix: string,
   reverted: readonly number[],
 ): void {
-  for (const { id, source } of handlers) {
+  for (const id of new Set(idsFor(c, prefix))) {
     const handling = c.chainHandlers.get(id) ?? idle;
-    const taken = source === prefix ? reverted.filter((nth) => nth <= handling.taken) : [];
+    const taken = reverted.filter((nth) => nth <= handling.taken);
     if (taken.length > 0) {
       c.chainHandlers.set(id, { ...handling, undo: [...handling.undo, ...taken] });
     }
@@ -201,7 +216,7 @@ function forgetOld(
 ): void {
   const those = handlers.filter(({ source }) => source === prefix);
   if (!those.every(({ forgets }) => forgets)) return;
-  const handled = those.map(({ id }) => {
+  const handled = idsFor({ chainHandlers }, prefix).map((id) => {
     const { taken, undo } = chainHandlers.get(id) ?? idle;
     return Math.min(taken, ...undo);
   });

@@ -40,6 +40,8 @@ export type CollateralStoreOptions = {
   /** Maximum age of the collateral before it is fetched again. */
   readonly refreshAfterMs: number;
   readonly log: Log;
+  /** Called after each request to the PCCS: with why it failed, or with null. */
+  readonly onAttempt?: (problem: string | null) => void;
   /** Milliseconds of a monotonic clock. */
   readonly clockMs?: () => number;
   readonly fetchMsMax?: number;
@@ -65,6 +67,7 @@ export function createCollateralStore(options: CollateralStoreOptions): Collater
   const { clockMs = () => performance.now(), fetchMsMax = 8_000 } = options;
   const disk = createDisk(options);
   const shelfOf = createShelves();
+  let hasFetched = false;
 
   async function usable(wanted: Model, nowMs: number): Promise<UsableCollateral> {
     // The caller may pass everything known about a platform, but only its model must appear in the log.
@@ -90,6 +93,7 @@ export function createCollateralStore(options: CollateralStoreOptions): Collater
       const source = { url, certificate, timeoutMs: fetchMsMax, root };
       const fetched = knownFor(model, await fetchCollateral(model, source), root);
       if (shelf.failure !== null) log.info({ ...model }, "the PCCS answers again");
+      hasFetched = true;
       shelf.failure = null;
       shelf.failures = 0;
       // A PCCS that has lost data, or lies, must not undo known revocations.
@@ -105,6 +109,8 @@ export function createCollateralStore(options: CollateralStoreOptions): Collater
     } finally {
       shelf.triedMs = clockMs();
       shelf.attempt = null;
+      // A stranger's quote may name a model that the PCCS rightly does not know.
+      if (shelf.kept !== null || !hasFetched) options.onAttempt?.(shelf.failure);
     }
   }
 

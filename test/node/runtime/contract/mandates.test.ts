@@ -50,6 +50,17 @@ test("what a reorganisation took back is forgotten", async () => {
   expect(mandates.latest().map(({ mandate }) => mandate)).toEqual([1]);
 });
 
+test("a mandate that a reorganisation gave to another leader is read again", async () => {
+  const leaders = [0, 2];
+  const { mandates } = chainOf(leaders);
+  const ledBy = (leader: string) => ({ ...viewAt(2, 25n), view: { mandate: 2, leader } });
+  mandates.onView(ledBy("0x2") as ChainView);
+  await expect.poll(() => mandates.latest()[0]?.leader).toBe(2);
+  leaders[1] = 1;
+  mandates.onView(ledBy("0x1") as ChainView);
+  await expect.poll(() => mandates.latest()[0]?.leader).toBe(1);
+});
+
 test("a read that fails is made again with the next view", async () => {
   let fails = true;
   const read = async () => {

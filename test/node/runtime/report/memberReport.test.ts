@@ -9,6 +9,7 @@ import type {
   Peers,
   PeerTraffic,
 } from "../../../../node/src/runtime/ports.ts";
+import { createDependencies } from "../../../../node/src/runtime/report/dependencies.ts";
 import {
   attestedCounts,
   memberStatuses,
@@ -84,6 +85,7 @@ function stationWith(known: NodeState["verdicts"]): NodeState {
     peers: () => ({ traffic: () => traffic }) as unknown as Peers,
   };
   return {
+    dependencies: createDependencies(() => undefined),
     bootKey: keyOf(0),
     endpoint: "",
     version: "0",

@@ -8,6 +8,7 @@ import { createContractStatus } from "../../../../node/src/runtime/contract/cont
 import type { Member } from "../../../../node/src/runtime/member.ts";
 import { type NodeState, newNodeState } from "../../../../node/src/runtime/nodeState.ts";
 import type { ChainView, MemberRecord, Peers } from "../../../../node/src/runtime/ports.ts";
+import { createDependencies } from "../../../../node/src/runtime/report/dependencies.ts";
 import { healthOf, statusOf } from "../../../../node/src/runtime/report/report.ts";
 import { sha256Chain } from "../../../../node/src/storage/digest.ts";
 import {
@@ -63,6 +64,7 @@ function stationWith(
     peers: () => ({ otherVersion: () => otherVersion }) as Peers,
   };
   return {
+    dependencies: createDependencies(() => undefined),
     bootKey: selfSeat.bootKey,
     endpoint: "http://127.0.0.1:8081",
     version: "0.1.0",

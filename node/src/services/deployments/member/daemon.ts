@@ -163,6 +163,7 @@ function createVoice(at: MemberContext, report: SignReport, boot: Boot) {
 /** Connects to the engine, and checks whether it is still there. */
 function findEngine(at: MemberContext, { socket, isSealed }: OwnMachine) {
   const asking = oneAtATime(at, "this member's container engine is away", againMs);
+  const note = at.dependsOn("container engine", "this member starts and stops no containers");
   /** The capacity as first found: sealing it again would look like a change each time. */
   let known: Stands | null = null;
   let found: { readonly stands: Stands | null; readonly reason: string | null } = {
@@ -182,9 +183,11 @@ function findEngine(at: MemberContext, { socket, isSealed }: OwnMachine) {
               }
             : { workloadHost, capacity, sealed: null };
           found = { stands: known, reason: null };
+          note(null);
         } catch (error) {
           const stands = known && { ...known, capacity: null, sealed: null };
           found = { stands, reason: shortened(reasonOf(error)) };
+          note(found.reason);
           throw error;
         }
       });

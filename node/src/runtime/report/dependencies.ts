@@ -1,0 +1,97 @@
+/**
+ * The parts outside the node that it depends on: which are away, since when, and what that affects.
+ *
+ * Whoever uses a part notes how each attempt ended. A part that is seldom used has a probe as well. Probes run only
+ * while somebody asks, so an idle node spends nothing on them.
+ */
+import { setTimeout as pause } from "node:timers/promises";
+import type { NoteProblem } from "../../framework/atMember.ts";
+import type { Count } from "../ports.ts";
+
+/** Times are in ISO 8601, by this node's clock. */
+export type Outage = {
+  readonly part: string;
+  readonly since: string;
+  readonly reason: string;
+  /** What does not work while the part is away. */
+  readonly affects: string;
+};
+
+export type PartStatus = Omit<Outage, "reason"> & {
+  readonly ok: boolean;
+  /** When the last attempt ended. */
+  readonly checked: string;
+  readonly reason?: string;
+};
+
+export type Dependencies = {
+  /** The part is listed from the first note on. */
+  add(part: string, affects: string): NoteProblem;
+  /** @param probe uses a part, which notes the outcome */
+  addProbe(probe: () => Promise<unknown>): void;
+  /** As known now. It is cheap enough for every call. */
+  away(): readonly Outage[];
+  /** Waits a moment for the probes. */
+  all(): Promise<readonly PartStatus[]>;
+};
+
+const probeEveryMs = 10_000;
+/** Well below the second after which Kubernetes gives up on a probe. */
+const probeWaitMs = 500;
+const reasonLengthMax = 300;
+
+export function createDependencies(count: Count, wallMs = Date.now): Dependencies {
+  const parts = new Map<string, PartStatus>();
+  const probes: (() => Promise<unknown>)[] = [];
+  let away: readonly Outage[] = [];
+  let probedMs = Number.NEGATIVE_INFINITY;
+  let probing: Promise<unknown> | null = null;
+
+  function note(part: string, affects: string, problem: string | null): void {
+    const before = parts.get(part);
+    const ok = problem === null;
+    const checked = new Date(wallMs()).toISOString();
+    const since = before?.ok === ok ? before.since : checked;
+    const now = { part, ok, since, checked, affects, ...(ok ? {} : { reason: shown(problem) }) };
+    parts.set(part, now);
+    if (before !== undefined) addToMetrics(before, -1);
+    addToMetrics(now, 1);
+    away = [...parts.values()].flatMap(({ part, since, reason, affects }) =>
+      reason === undefined ? [] : { part, since, reason, affects },
+    );
+  }
+
+  function addToMetrics({ part, affects, ok, since }: PartStatus, sign: 1 | -1): void {
+    const by = ok ? 0 : sign;
+    count("part_away", { part, affects }, by);
+    count("part_away_since_seconds", { part }, by * Math.floor(Date.parse(since) / 1_000));
+  }
+
+  function probeIfDue(): void {
+    if (probing !== null || Math.abs(wallMs() - probedMs) < probeEveryMs) return;
+    probedMs = wallMs();
+    probing = Promise.allSettled(probes.map((probe) => probe())).finally(() => {
+      probing = null;
+    });
+  }
+
+  return {
+    add: (part, affects) => (problem) => note(part, affects, problem),
+    addProbe: (probe) => void probes.push(probe),
+    away() {
+      probeIfDue();
+      return away;
+    },
+    async all() {
+      probeIfDue();
+      if (probing !== null) await Promise.race([probing, pause(probeWaitMs, null, { ref: false })]);
+      return [...parts.values()];
+    },
+  };
+}
+
+/** Anyone may read it, and libraries put URLs with their passwords into errors. */
+function shown(problem: string): string {
+  const reason = problem.replaceAll(/:\/\/[^/\s]*@/g, "://");
+  return reason.slice(0, reasonLengthMax).toWellFormed();
+}

@@ -1,0 +1,60 @@
+import { expect, test } from "vitest";
+import { type Environment, readConfig } from "../../../node/src/config/config.ts";
+import { otherNames } from "../../../node/src/config/otherNames.ts";
+
+const required = {
+  RPC_URLS: "https://a",
+  CONTRACT_ADDRESS: `0x${"5f".repeat(20)}`,
+  ENDPOINT: "https://b",
+  PEER_ENDPOINT: "b:1",
+};
+
+function read(environment: Environment, args: readonly string[] = []) {
+  const found = readConfig({ ...required, ...environment }, args);
+  if (!found.ok) throw new Error(found.problems.join("\n"));
+  return found;
+}
+
+test.each([
+  [
+    { RPC_URLS: "", BLOCKCHAIN_PROVIDER: "http://localhost:8545" },
+    { rpcUrls: ["http://localhost:8545"] },
+  ],
+  [{ P2P_PORT: "5000" }, { peerPort: 5_000 }],
+  [
+    { API_HOST: "127.0.0.1", API_PORT: "8000" },
+    { httpHost: "127.0.0.1", httpPort: 8_000 },
+  ],
+  [{ API_PORT: "8000", HTTP_PORT: "81" }, { httpPort: 81 }],
+  [{ API_PORT: "tcp://10.0.0.1:80" }, { httpPort: 8_080 }],
+  [{ DATABASE_URL: "postgresql+asyncpg://u:p@db/x" }, { databaseUrl: "postgresql://u:p@db/x" }],
+  [
+    { CORS_ORIGINS: '["http://a:3000", "https://b"]' },
+    { corsOrigins: ["http://a:3000", "https://b"] },
+  ],
+  [{ LOG_LEVEL: "WARNING" }, { logLevel: "warn" }],
+])("%j gives %j", (environment, config) => {
+  expect(read(environment).config).toMatchObject(config);
+});
+
+test.each(otherNames)("%s gets one warning, which does not repeat its value", (name) => {
+  const { warnings } = read({ [name]: "top secret" });
+  expect(warnings).toEqual([expect.stringMatching(`^${name}: ignored`)]);
+  expect(warnings.join()).not.toContain("top secret");
+});
+
+test("options win over variables, and are checked like them", () => {
+  const args = ["--port", "5001", "--web-port=3001", "--debug", "--colour"];
+  expect(read({ PEER_PORT: "1", LOG_LEVEL: "info" }, args)).toMatchObject({
+    config: { peerPort: 5_001, httpPort: 3_001, logLevel: "debug" },
+    warnings: [expect.stringMatching(/^--colour: unknown option/)],
+  });
+  expect(() => read({}, ["--port"])).toThrow("PEER_PORT: expected a whole number");
+});
+
+test.each(["proxy", "10.0.0.0/33", "10.0.0.1,", "::1/129"])(
+  "TRUSTED_PROXIES=%s is refused",
+  (value) => {
+    expect(() => read({ TRUSTED_PROXIES: value })).toThrow("TRUSTED_PROXIES: expected addresses");
+  },
+);

@@ -1,0 +1,47 @@
+import { expect, test } from "vitest";
+import { createApp } from "../../../../node/src/http/app.ts";
+import { loadBuiltIn, nothingOutside, summaries } from "../../../../node/src/services/load.ts";
+import { fixture, status } from "../fixture.ts";
+
+test("the dashboard has each service's figures, or the reason why not", async () => {
+  const services = await loadBuiltIn(nothingOutside, ["benchmark"]);
+  const app = createApp({ ...fixture(), services, summaries, servicesOff: ["benchmark"] });
+  await app.request("/increment", { method: "POST" });
+  const answer = await (await app.request("/api/dashboard/stats")).json();
+  expect(answer).toMatchObject({
+    status: { role: "leader" },
+    services: { counter: { value: 1 }, deployments: { total: 0 }, benchmark: null },
+  });
+  expect((answer as { reasons: object }).reasons).toEqual({
+    calls: expect.any(String),
+    benchmark: "it does not run here",
+    privacy: "no service here serves anything itself",
+  });
+  expect(await (await app.request("/api/v1/benchmark")).text()).toContain(
+    "SERVICES_OFF has benchmark",
+  );
+});
+
+test.each([
+  [{ ok: true }, 200],
+  [{ ok: false, reason: "no leader" }, 503],
+] as const)(
+  "with %j, /health names what is away, and tells more if asked",
+  async (health, code) => {
+    const outage = { part: "database", since: "then", reason: "refused", affects: "no copy" };
+    const part = { ...outage, ok: false, checked: "now" };
+    const app = createApp(
+      fixture({
+        health: () => health,
+        status: () => ({ ...status, away: [outage] }),
+        parts: async () => [part],
+      }),
+    );
+    const plain = await app.request("/health");
+    expect([plain.status, await plain.json()]).toMatchObject([code, { away: ["database"] }]);
+    expect(await (await app.request("/health?verbose")).json()).toMatchObject({
+      parts: [part],
+      services: expect.arrayContaining(["counter", "jobs", "reputation"]),
+    });
+  },
+);

@@ -1,0 +1,58 @@
+import { expect, test } from "vitest";
+import { createDependencies } from "../../../../node/src/runtime/report/dependencies.ts";
+import { createMetrics } from "../../../../node/src/telemetry/metrics.ts";
+
+function setUp() {
+  const clock = { ms: 5_000 };
+  const metrics = createMetrics();
+  const dependencies = createDependencies(metrics.count, () => clock.ms);
+  const lines = () => metrics.render().match(/^dstack_cluster_part_away.*/gm);
+  return { clock, dependencies, lines, note: dependencies.add("database", "no copy") };
+}
+
+test("a part is away since its first failure, with the newest reason, until it answers", async () => {
+  const { clock, dependencies, lines, note } = setUp();
+  expect(await dependencies.all()).toEqual([]);
+  note("refused");
+  clock.ms = 9_000;
+  note("timed out");
+  expect(dependencies.away()).toEqual([
+    {
+      part: "database",
+      since: "1970-01-01T00:00:05.000Z",
+      reason: "timed out",
+      affects: "no copy",
+    },
+  ]);
+  expect(lines()).toEqual([
+    'dstack_cluster_part_away{part="database",affects="no copy"} 1',
+    'dstack_cluster_part_away_since_seconds{part="database"} 5',
+  ]);
+  note(null);
+  expect(dependencies.away()).toEqual([]);
+  expect(await dependencies.all()).toMatchObject([{ ok: true, since: "1970-01-01T00:00:09.000Z" }]);
+  expect(lines()?.map((line) => line.at(-1))).toEqual(["0", "0"]);
+});
+
+test("a reason has no password, and is short", () => {
+  const { dependencies, note } = setUp();
+  note(`postgres://me:p@ss@db/x ${"long ".repeat(999)}`);
+  expect(dependencies.away()[0]?.reason).toMatch(/^postgres:\/\/db\/x .{200,300}$/);
+});
+
+test("probes run when somebody asks, at most every ten seconds", async () => {
+  const { clock, dependencies, note } = setUp();
+  let probes = 0;
+  dependencies.addProbe(async () => {
+    probes += 1;
+    await Promise.resolve();
+    note("gone");
+  });
+  expect(probes).toBe(0);
+  expect(await dependencies.all()).toMatchObject([{ ok: false }]);
+  dependencies.away();
+  expect(probes).toBe(1);
+  clock.ms += 10_000;
+  dependencies.away();
+  expect(probes).toBe(2);
+});

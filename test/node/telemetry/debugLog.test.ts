@@ -1,0 +1,44 @@
+import { expect, onTestFinished, test } from "vitest";
+import { startHttp } from "../../../node/src/http/server.ts";
+import { loggingCalls, loggingCounts } from "../../../node/src/telemetry/debugLog.ts";
+import { createLogger } from "../../../node/src/telemetry/logger.ts";
+import { fixture } from "../http/fixture.ts";
+
+test("debug lines tell each call and command, and none has a key, a value or a token", async () => {
+  const lines: string[] = [];
+  const log = createLogger({ level: "debug", destination: { write: (line) => lines.push(line) } });
+  const parts = fixture();
+  const http = await startHttp({
+    ...parts,
+    service: loggingCalls(parts.service, log),
+    count: loggingCounts(parts.count, log),
+    log,
+    logsRequests: true,
+    host: "127.0.0.1",
+    port: 0,
+    tls: null,
+    drainMs: 0,
+  });
+  onTestFinished(http.close);
+  const ask = (path: string, init?: RequestInit) =>
+    fetch(`http://127.0.0.1:${http.port}${path}`, init);
+  const encoded = btoa("hidden");
+  await ask("/v3/kv/put", {
+    method: "POST",
+    body: JSON.stringify({ key: encoded, value: encoded }),
+  });
+  await ask("/increment", { method: "POST", headers: { "x-request-id": "mine" } });
+  await ask("/flags/hidden?hidden=hidden", { headers: { authorization: "hidden" } });
+  await ask("/hidden");
+  await expect.poll(() => lines.filter((line) => line.includes("a request was")).length).toBe(4);
+  expect(lines.map((line) => JSON.parse(line))).toEqual(
+    expect.arrayContaining([
+      expect.objectContaining({ grpc_method: "Put", grpc_code: "OK" }),
+      expect.objectContaining({ kind: "service/counter", index: expect.any(Number) }),
+      expect.objectContaining({ route: "/increment", status: 200, requestId: "mine" }),
+      expect.objectContaining({ route: "/flags/{name}" }),
+      expect.objectContaining({ route: "other", status: 404 }),
+    ]),
+  );
+  expect(lines.join()).not.toMatch(new RegExp(`hidden|${encoded}`));
+});
