@@ -6,7 +6,7 @@ import { liveTable } from "./table.js";
 
 const happeningsMax = 6;
 const logsEveryMs = 3_000;
-const tones = { healthy: "good", unhealthy: "bad", exited: "bad", lost: "bad" };
+const tones = { healthy: "good", unhealthy: "bad", exited: "bad", lost: "bad", silent: "bad" };
 
 const columns = {
   Member: memberName,
@@ -30,6 +30,7 @@ export function deploymentView(name, { ask, onChange }) {
   const [release, waiting] = [h("p", { class: "waiting" }), h("p", { class: "waiting" })];
   const replicas = liveTable({ title: `Replicas of ${name}`, columns, keyOf: ({ id }) => id });
   const [tools, past, logs] = [toolsOf(name, { ask, onChange }), pastOf(name), logsOf(name)];
+  const placement = placementOf();
   const title = h("h2", { id: `deployment-${name}` }, name, " ", state);
   const head = h("div", { class: "head" }, title, tools.element);
   const below = h("div", { class: "columns two" }, past.element, logs.element);
@@ -37,7 +38,7 @@ export function deploymentView(name, { ask, onChange }) {
     element: h(
       "section",
       { class: "opened", "aria-labelledby": `deployment-${name}` },
-      ...[head, image, release, waiting, replicas.element, below],
+      ...[head, image, release, waiting, replicas.element, placement.element, below],
     ),
     update({ deployment, mayChange }) {
       const [text, tone] = summaryOf(deployment);
@@ -51,8 +52,31 @@ export function deploymentView(name, { ask, onChange }) {
       );
       tools.element.hidden = !mayChange;
       tools.update(deployment);
+      placement.update(deployment);
       past.update(deployment);
       logs.update();
+    },
+  };
+}
+
+/** The planner's reason for each replica's member. */
+function placementOf() {
+  const list = h("ul");
+  const element = h("details", {}, h("summary", {}, "Why they run there"), list);
+  const show = keepList(
+    list,
+    ({ id }) => id,
+    (replica) => ({
+      element: h("li", {}, `${replica.id} at ${memberName(replica)}: ${replica.placement}`),
+      update: () => undefined,
+    }),
+  );
+  return {
+    element,
+    update({ replicas }) {
+      const explained = replicas.filter(({ wanted, placement }) => wanted && placement);
+      element.hidden = explained.length === 0;
+      show(explained);
     },
   };
 }
@@ -86,7 +110,8 @@ function releaseOf({ replicas, generation, spec }) {
   return `Of the newest generation: ${count(newest)} of ${count(spec.replicas)} replicas. Of the one before: ${count(before)}.`;
 }
 
-function imageOf({ spec, image }) {
+function imageOf({ spec, image, waiting }) {
+  if (image === null && waiting !== null) return spec.image;
   if (image === null) return `${spec.image}, whose digest is being found out`;
   return image === spec.image ? image : `${spec.image}, which is ${image}`;
 }
@@ -111,6 +136,7 @@ function toolsOf(name, { ask, onChange }) {
   });
   const path = `api/v1/deployments/${name}`;
   let former = null;
+  let hasVolumes = false;
   const askingButton = (verb, questionOf) => {
     const click = () => ask({ title: `${verb} ${name}?`, yes: verb, ...questionOf() });
     return h("button", { type: "button", click, "aria-label": `${verb} ${name}` }, verb);
@@ -120,7 +146,9 @@ function toolsOf(name, { ask, onChange }) {
     act: () => change("POST", `${path}/rollback`).then(onChange),
   }));
   const remove = askingButton("Remove", () => ({
-    about: "Its containers end, and nothing of it stays.",
+    about: hasVolumes
+      ? "Its containers end. Its volumes stay, with their data."
+      : "Its containers end, and nothing of it stays.",
     act: () => change("DELETE", path).then(onChange),
   }));
   const parts = [image.element, replicas.element, rollback, remove];
@@ -130,6 +158,7 @@ function toolsOf(name, { ask, onChange }) {
       image.update(deployment);
       replicas.update(deployment);
       former = deployment.formerImage;
+      hasVolumes = deployment.spec.volumes?.length > 0;
       rollback.hidden = former === null;
     },
   };

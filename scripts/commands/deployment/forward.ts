@@ -51,7 +51,7 @@ async function urlsOf({ call }: Pick<Cluster, "call">, name: string, port: numbe
   const options = { params: { name }, consistency: "local", timeoutMs: reachMs } as const;
   const { replicas } = await call("GET /api/v1/deployments/:name", options);
   return replicas
-    .filter(({ state }) => state === "healthy")
+    .filter(({ state }) => state === "healthy" || state === "silent")
     .flatMap(({ urls }) =>
       urls.flatMap((published) => (published.port === port ? published.url : [])),
     );

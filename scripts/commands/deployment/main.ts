@@ -1,19 +1,24 @@
 /** `deployment`: shows and changes what runs on a cluster's members. `run IMAGE` starts it. */
 import { RefusedError } from "../../../node/client/index.ts";
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
-import { complain } from "../../lib/terminal.ts";
+import { stopRequested } from "../../lib/stopRequested.ts";
+import { complain, say } from "../../lib/terminal.ts";
 import { tableOfSteps } from "../receipt/report.ts";
 import { readRoster } from "../receipt/roster.ts";
 import { placeOf, trustOf } from "../verify/place.ts";
 import { standardsAt } from "../verify/verify.ts";
 import { followBook } from "./book.ts";
 import { parseDeploymentOptions, parseImageOptions, type Task } from "./cli.ts";
+import { diffText } from "./diff.ts";
 import { examineDeployment } from "./evidence.ts";
+import { follow } from "./follow.ts";
 import { forward } from "./forward.ts";
-import { type Cluster, openCluster, type Where } from "./open.ts";
+import { type Cluster, composedAt, openCluster, type Where } from "./open.ts";
+import { removeDeployment, removeVolumes } from "./remove.ts";
 import { requestFor } from "./request.ts";
 import { eventsOf, listText, planText, textOf } from "./show.ts";
-import { adviceFor, deploymentOf, untilGone, untilHealthy } from "./wait.ts";
+import { membersOf, statsOf, versionsOf, volumesOf } from "./tables.ts";
+import { adviceFor, deploymentOf, untilHealthy } from "./wait.ts";
 import { type Wanted, wantedOf } from "./wanted.ts";
 
 type CommandOutput = Pick<Result, "document" | "text" | "rest"> & { readonly exitCode?: number };
@@ -31,16 +36,83 @@ export async function deployImage(args: readonly string[]): Promise<Result> {
   const known = Object.fromEntries(
     Object.entries(where).filter(([, value]) => value !== undefined),
   );
-  const cluster = openCluster({ ...known, dataDir });
+  const cluster = await openCluster({ ...known, dataDir });
   return { exitCode: exitCodes.done, ...(await plainly(deploy(cluster, wanted, timeout))) };
 }
 
-async function deploy(cluster: Cluster, wanted: Wanted, timeout: number): Promise<CommandOutput> {
-  const { name } = wanted;
-  const { body, kept } = await requestFor(cluster, wanted);
-  sayKept(name, kept);
-  await cluster.call("POST /deploy", { body: { ...body, name } });
-  return waitFor(cluster, name, timeout);
+/** All are checked before any is changed. */
+function requestsFor(cluster: Cluster, all: readonly Wanted[]) {
+  return Promise.all(
+    all.map(async (wanted) => ({ ...wanted, ...(await requestFor(cluster, wanted)) })),
+  );
+}
+
+/** Runs one after the other, and ends at the first that does not get healthy. */
+async function deploy(cluster: Cluster, all: readonly Wanted[], timeout: number) {
+  const outputs: CommandOutput[] = [];
+  for (const { name, body, whole, kept, changes, isWhole } of await requestsFor(cluster, all)) {
+    if (changes !== null) complain(diffText(name, changes));
+    sayKept(name, kept);
+    if (isWhole && changes !== null) {
+      await cluster.call("PUT /api/v1/deployments/:name", { params: { name }, body: whole });
+    } else await cluster.call("POST /deploy", { body: { ...body, name } });
+    const output = await waitFor(cluster, name, timeout);
+    outputs.push(output);
+    if (output.exitCode === undefined) continue;
+    const left = all.slice(outputs.length).map((each) => each.name);
+    if (left.length > 0) complain(`Left as they were: ${left.join(", ")}.`);
+    return { ...output, text: together(all, outputs).text ?? "" };
+  }
+  return together(all, outputs);
+}
+
+/** A Compose project's document is always a list, however many services it has. */
+function together(all: readonly Wanted[], outputs: readonly CommandOutput[]): CommandOutput {
+  const [first] = outputs;
+  if (first !== undefined && all[0]?.isWhole !== true) return first;
+  return {
+    document: { deployments: outputs.map(({ document }) => document) },
+    text: outputs.map(({ text }) => text).join("\n\n"),
+  };
+}
+
+async function dryRun(cluster: Cluster, task: Extract<Task, { given: unknown }>) {
+  const requests = await requestsFor(cluster, await wantedOf(task.image, task.given));
+  const outputs: CommandOutput[] = [];
+  for (const { name, whole: body, kept, changes } of requests) {
+    const text = diffText(name, changes);
+    if (task.kind === "diff") outputs.push({ document: { name, changes }, text });
+    else {
+      complain(text);
+      sayKept(name, kept);
+      const plan = await cluster.call("POST /api/v1/deployments/:name/plan", {
+        params: { name },
+        body,
+      });
+      const head = requests.length > 1 ? `${name}\n` : "";
+      outputs.push({ document: plan, text: head + planText(plan) });
+    }
+  }
+  const differs = task.kind === "diff" && requests.some(({ changes }) => changes?.length !== 0);
+  return { ...together(requests, outputs), exitCode: differs ? exitCodes.notDone : exitCodes.done };
+}
+
+async function logsOf(
+  cluster: Cluster,
+  task: Extract<Task, { kind: "logs" }>,
+): Promise<CommandOutput> {
+  const { name, tail, replica } = task;
+  await expectKnown(cluster, name);
+  const query = new URLSearchParams({ tail: `${tail}`, ...(replica && { replica }) });
+  const path = `/api/v1/deployments/${encodeURIComponent(name)}`;
+  if (task.follow === true) {
+    // The member refuses an unknown replica, which would otherwise look like one that has ended.
+    if (replica !== undefined) await cluster.text(`${path}/output?${query}`);
+    const following = follow(cluster, { ...task, say, complain });
+    return { document: { name }, rest: Promise.race([following, stopRequested()]) };
+  }
+  const text = await cluster.text(`${path}/logs?${query}`);
+  return { document: { logs: text }, text: text.trimEnd() };
 }
 
 /** Comes before calls whose refusals would say more than a user wants. @throws RefusedError */
@@ -62,7 +134,7 @@ function plainly<Done>(work: Promise<Done>): Promise<Done> {
 
 async function carryOut(where: Where, task: Task): Promise<CommandOutput> {
   if (task.kind === "book") return followBook(where, task);
-  const cluster = openCluster(where);
+  const cluster = await openCluster(where);
   const { call } = cluster;
   switch (task.kind) {
     case "list": {
@@ -75,20 +147,27 @@ async function carryOut(where: Where, task: Task): Promise<CommandOutput> {
     }
     case "events":
       return eventsOf(cluster, task.name);
-    case "logs": {
-      const { name, tail, replica } = task;
-      await expectKnown(cluster, name);
-      const query = new URLSearchParams({ tail: `${tail}`, ...(replica && { replica }) });
-      const text = await cluster.text(
-        `/api/v1/deployments/${encodeURIComponent(name)}/logs?${query}`,
-      );
-      return { document: { logs: text }, text: text.trimEnd() };
-    }
+    case "members":
+      return membersOf(cluster);
+    case "volumes":
+      return volumesOf(cluster);
+    case "versions":
+      return versionsOf(cluster, task.name);
+    case "stats":
+      await expectKnown(cluster, task.name);
+      return statsOf(cluster, task.name);
+    case "logs":
+      return logsOf(cluster, task);
     case "forward":
       return forward(cluster, task);
     case "rollback": {
-      const { name, timeout } = task;
-      await call("POST /api/v1/deployments/:name/rollback", { params: { name } });
+      const { name, timeout, to } = task;
+      if (to === undefined)
+        await call("POST /api/v1/deployments/:name/rollback", { params: { name } });
+      else {
+        const params = { name, number: `${to}` };
+        await call("POST /api/v1/deployments/:name/versions/:number/rollback", { params });
+      }
       return waitFor(cluster, name, timeout);
     }
     case "scale": {
@@ -96,20 +175,13 @@ async function carryOut(where: Where, task: Task): Promise<CommandOutput> {
       await call("PATCH /api/v1/deployments/:name", { params: { name }, body: { replicas } });
       return waitFor(cluster, name, timeout);
     }
-    case "plan": {
-      const wanted = await wantedOf(task.image, task.given);
-      const { name } = wanted;
-      const { whole: body, kept } = await requestFor(cluster, wanted);
-      sayKept(name, kept);
-      const plan = await call("POST /api/v1/deployments/:name/plan", { params: { name }, body });
-      return { document: plan, text: planText(plan) };
-    }
-    case "remove": {
-      const { name } = task;
-      await call("DELETE /api/v1/deployments/:name", { params: { name } });
-      await untilGone(cluster, name, task.timeout * 1_000);
-      return { document: { name }, text: `${name} is gone.` };
-    }
+    case "plan":
+    case "diff":
+      return dryRun(cluster, task);
+    case "remove":
+      return removeDeployment(cluster, task);
+    case "remove-volume":
+      return removeVolumes(cluster, task);
     case "evidence":
       await expectKnown(cluster, task.name);
       return showEvidence(cluster, where, task);
@@ -132,9 +204,11 @@ async function waitFor(cluster: Cluster, name: string, timeout: number): Promise
 
 async function showEvidence(
   cluster: Cluster,
-  { url, rpc, contract, dataDir }: Where,
+  where: Where,
   { name, standards }: Extract<Task, { kind: "evidence" }>,
 ): Promise<CommandOutput> {
+  const { url, rpc, contract, dataDir } = where;
+  const composed = await composedAt(where);
   const options = {
     ...standards,
     rpc: rpc === undefined ? [] : [rpc],
@@ -144,7 +218,7 @@ async function showEvidence(
     ...(url !== undefined && { target: url }),
     ...(contract !== undefined && { contract }),
   };
-  const place = await placeOf(options, null);
+  const place = await placeOf(options, composed);
   if (!place.pinned) {
     const advice = `expected --contract; the node names ${place.contract}, as whoever is in between can`;
     throw new UsageError(advice);
@@ -152,7 +226,7 @@ async function showEvidence(
   const [chain] = place.endpoints;
   if (chain === undefined) throw new UsageError("expected --rpc, where the contract is");
   const [held, roster] = await Promise.all([
-    standardsAt(options, place, trustOf(options, null)),
+    standardsAt(options, place, trustOf(options, composed)),
     readRoster(chain, place.contract),
   ]);
   const steps = await examineDeployment(cluster, name, { ...held, roster });

@@ -2,6 +2,7 @@
 import { createClient } from "../../../node/client/index.ts";
 import type { deployments } from "../../../node/src/services/deployments/index.ts";
 import type { Env } from "../../../node/src/services/sealedEnv.ts";
+import { dataDirOption } from "../../lib/arguments.ts";
 import { UsageError } from "../../lib/command.ts";
 import { patientEndpoint } from "../../lib/patientEndpoint.ts";
 import { recordOfRunning } from "../../testbed/cluster/control/client.ts";
@@ -9,6 +10,8 @@ import { layoutOf } from "../../testbed/cluster/layout.ts";
 import { rpcUrlOf } from "../../testbed/cluster/node.ts";
 import { localMembers } from "../job/open.ts";
 import { type Key, sealFor } from "../job/seal.ts";
+import type { Composed } from "../verify/composed.ts";
+import { composedFor } from "../verify/place.ts";
 import { domainAt, exchange } from "../work/market.ts";
 
 export type Where = {
@@ -19,13 +22,15 @@ export type Where = {
   readonly dataDir: string;
 };
 
-export type Cluster = ReturnType<typeof openCluster>;
+export type Cluster = Awaited<ReturnType<typeof openCluster>>;
 
 const callMsMax = 30_000;
 
 /** @throws ChangeError if none is named, and none runs here */
-export function openCluster({ url, token, ...where }: Where) {
-  const members = url === undefined ? localMembers(where.dataDir) : [url];
+export async function openCluster(where: Where) {
+  const { url, token, dataDir } = where;
+  const members =
+    url === undefined ? ((await composedAt(where))?.origins ?? localMembers(dataDir)) : [url];
   const { call } = createClient({
     members,
     ...(token !== undefined && { token }),
@@ -41,22 +46,35 @@ export function openCluster({ url, token, ...where }: Where) {
     text,
     /** Only members can open them, and only for that owner. @throws Error if no member vouches for the key */
     async seal(env: Env, owner: string): Promise<string> {
-      const { contract, rpc } = chainOf({ ...where, ...(url !== undefined && { url }) });
+      const { contract, endpoint } = await chainOf(where);
       const domain = await domainAt(members, contract);
       const whose = { ...domain, service: "deployments", owner } as const;
       const key = JSON.parse(await text("/api/v1/deployments/env-key")) as Key;
-      return sealFor(key, patientEndpoint(rpc, callMsMax), env, whose);
+      return sealFor(key, endpoint, env, whose);
     },
   };
 }
 
+/** The cluster of `docker compose up`, if `start` was never used here, and nothing names another one. */
+export async function composedAt({ url, rpc, dataDir }: Where): Promise<Composed | null> {
+  if (dataDir !== dataDirOption("").defaultValue) return null;
+  const composed = await composedFor({ rpc: rpc === undefined ? [] : [rpc], dataDir });
+  return url === undefined || composed?.origins.includes(new URL(url).origin) ? composed : null;
+}
+
 /** The contract cannot come from a node: somebody in between could name another one. */
-function chainOf({ url, rpc, contract, dataDir }: Omit<Where, "token">) {
-  if (rpc !== undefined && contract !== undefined) return { rpc, contract };
+async function chainOf(where: Where) {
+  const { url, rpc, contract, dataDir } = where;
+  if (rpc !== undefined && contract !== undefined) {
+    return { endpoint: patientEndpoint(rpc, callMsMax), contract };
+  }
+  const composed = await composedAt(where);
+  if (composed !== null)
+    return { endpoint: composed.endpoint, contract: contract ?? composed.contract };
   if (url !== undefined) {
     throw new UsageError("--secret is sealed to a contract's members: expected --rpc, --contract");
   }
   const { basePort, deployment } = recordOfRunning(layoutOf(dataDir));
   const own = contract ?? deployment?.contract.toLowerCase() ?? null;
-  return { rpc: rpc ?? rpcUrlOf(basePort), contract: own };
+  return { endpoint: patientEndpoint(rpc ?? rpcUrlOf(basePort), callMsMax), contract: own };
 }

@@ -7,10 +7,13 @@ import {
   type DeploymentSpec,
   deploymentSpec,
   groups,
+  keptSpec,
   namedSpec,
   over,
 } from "../../../node/src/services/deployments/spec.ts";
 import { UsageError } from "../../lib/command.ts";
+import { composeFields } from "./composeFile.ts";
+import { differences } from "./diff.ts";
 import type { Cluster } from "./open.ts";
 import { deploymentOf } from "./wait.ts";
 import type { SpecInput, Wanted } from "./wanted.ts";
@@ -20,16 +23,17 @@ import type { SpecInput, Wanted } from "./wanted.ts";
  *
  * @throws UsageError that names each field that is not as expected
  * @returns `body`: the given fields; `whole`: the resulting spec; `kept`: fields that keep a value other than their
- *   default
+ *   default; `changes`: null if the deployment is new
  */
 export async function requestFor(
   cluster: Pick<Cluster, "call" | "seal">,
-  { name, settings, secrets, login }: Wanted,
+  { name, settings, secrets, login, isWhole = false }: Wanted,
 ) {
   const before = await specOf(cluster, name);
-  const whole = before === null ? settings : { ...over(before, settings), image: settings.image };
+  const base = before !== null && isWhole ? beyondCompose(before) : before;
+  const whole = base === null ? settings : { ...over(base, settings), image: settings.image };
   const read = readAs(namedSpec, "deployment", { ...whole, name });
-  if ("problems" in read) throw new UsageError(read.problems.join("; "));
+  if ("problems" in read) throw new UsageError(`${name}: ${read.problems.join("; ")}`);
   const hasSecrets = Object.keys(secrets).length > 0;
   const owner = loginOwner(name, settings.image);
   const sealed = {
@@ -39,8 +43,17 @@ export async function requestFor(
   return {
     body: { ...settings, ...sealed },
     whole: { ...whole, ...sealed },
-    kept: before === null ? [] : keptOf(before, { ...settings, ...sealed }),
+    kept: base === null ? [] : keptOf(base, { ...settings, ...sealed }),
+    changes: before && differences(before, deploymentSpec.parse({ ...whole, ...sealed })),
   };
+}
+
+/** What a Compose file cannot say stays as it is. Whatever it leaves out of the rest goes back to its default. */
+function beyondCompose(before: DeploymentSpec): DeploymentSpec {
+  const { atMostOnce, stopAfterDisconnectMs } = before.policy;
+  const kept = Object.entries(before).filter(([field]) => !composeFields.includes(field));
+  const policy = { atMostOnce, stopAfterDisconnectMs };
+  return keptSpec.parse({ ...Object.fromEntries(kept), image: before.image, policy });
 }
 
 async function specOf(cluster: Pick<Cluster, "call">, name: string) {

@@ -21,15 +21,21 @@ function healthyOf({ spec, generation, replicas }: Shown): string {
   const done = replicas.filter(
     (each) => each.generation === generation && isDone(each, spec),
   ).length;
+  const failed = replicas.filter(
+    (each) => each.generation === generation && each.state === "exited" && !isDone(each, spec),
+  ).length;
   return [
     `${healthy.length - old} of ${spec.replicas}${old > 0 ? " new" : ""}`,
     ...(old > 0 ? [`${old} old`] : []),
     ...(done > 0 ? [`${done} done`] : []),
+    ...(failed > 0
+      ? [`${failed} ${spec.policy.restart === "never" ? "failed" : "restarting"}`]
+      : []),
   ].join(", ");
 }
 
 export function textOf(shown: Shown): string {
-  const { name, spec, image, waiting, replicas } = shown;
+  const { name, spec, waiting, replicas } = shown;
   const rows = replicas.map((replica) => {
     const { id, restarts, urls, reason } = replica;
     const where = urls.map(({ url }) => url).join(" ");
@@ -39,11 +45,17 @@ export function textOf(shown: Shown): string {
   return [
     name,
     `healthy: ${healthyOf(shown)}`,
-    `image: ${image ?? `${spec.image}, which is looked for`}`,
+    `image: ${imageOf(shown)}`,
     ...programOf(spec),
+    ...(spec.volumes ?? []).map((volume) => `volume: ${volume.name} at ${volume.path}`),
     ...(waiting === null ? [] : [`waiting: ${waiting}`]),
     ...(rows.length === 0 ? [] : ["", ...columns([head, ...rows])]),
   ].join("\n");
+}
+
+export function imageOf({ spec, image }: Pick<Shown, "spec" | "image">): string {
+  if (image === null) return `${spec.image}, which is looked for`;
+  return image === spec.image ? image : `${spec.image}, which is ${image}`;
 }
 
 /** The command line, unless the image alone decides that. */
@@ -54,7 +66,7 @@ function programOf({ entrypoint = [], command }: Shown["spec"]): readonly string
 }
 
 /** In the console's words. */
-function stateOf(replica: Replica, spec: Shown["spec"]): string {
+export function stateOf(replica: Replica, spec: Shown["spec"]): string {
   const { state, exitCode } = replica;
   const shown = isDone(replica, spec) ? "done" : state;
   return exitCode === null ? shown : `${shown}, exit code ${exitCode}`;
@@ -62,8 +74,10 @@ function stateOf(replica: Replica, spec: Shown["spec"]): string {
 
 export async function eventsOf({ call }: Cluster, name: string) {
   const events = await call("GET /api/v1/deployments/:name/events", { params: { name } });
+  const machines = await call("GET /api/v1/machines");
   const rows = events.map(({ atMs, replica, slot, member, state, text }) => {
-    const who = member === null ? "" : memberName({ slot, member });
+    const endpoint = machines.find((each) => each.member === member)?.endpoint ?? null;
+    const who = member === null ? "" : memberName({ slot, member, endpoint });
     return [new Date(atMs).toISOString(), replica ?? "", who, state ?? "", text ?? ""];
   });
   return { document: { events }, text: columns(rows).join("\n") };
@@ -71,12 +85,15 @@ export async function eventsOf({ call }: Cluster, name: string) {
 
 /** The replicas that would be started and stopped. */
 export function planText(plan: {
-  readonly start: readonly Named[];
+  readonly start: readonly (Named & { readonly placement?: string })[];
   readonly stop: readonly (Named & { readonly id: string })[];
   readonly waiting: string | null;
 }): string {
   const lines = [
-    ...plan.start.map((replica) => `start one at ${memberName(replica)}`),
+    ...plan.start.map((replica) => {
+      const why = replica.placement === undefined ? "" : `: ${replica.placement}`;
+      return `start one at ${memberName(replica)}${why}`;
+    }),
     ...plan.stop.map((replica) => `stop ${replica.id} at ${memberName(replica)}`),
     ...(plan.waiting === null ? [] : [`waiting: ${plan.waiting}`]),
   ];

@@ -5,7 +5,7 @@ import type { Cluster } from "./open.ts";
 
 export type Shown = Awaited<ReturnType<typeof deploymentOf>>;
 export type Replica = Shown["replicas"][number];
-export type Named = Pick<Replica, "slot" | "member">;
+export type Named = Pick<Replica, "slot" | "member"> & { readonly endpoint?: string | null };
 
 /** @throws RefusedError if there is none */
 export const deploymentOf = ({ call }: Pick<Cluster, "call">, name: string) =>
@@ -18,6 +18,8 @@ const restartsMax = 3;
 const steadyMs = 3_000;
 /** How long to wait for a member that knows the image, if others do not. */
 const resolvingMsMax = 15_000;
+/** The reason if no member was started with an engine. Waiting does not help then. */
+const noEngine = "no member can: it has no container engine (DOCKER_SOCKET)";
 
 /** @returns the final state; `problem`: why it does not run as requested; null: it does */
 export async function untilHealthy(
@@ -103,6 +105,7 @@ function failureOf(
   { image, waiting, replicas, generation, spec }: Shown,
   waitedMs: number,
 ): string | null {
+  if (waiting === noEngine) return waiting;
   if (image === null && waiting !== null && waitedMs > resolvingMsMax) return waiting;
   const failed = replicas.find(
     (replica) =>
@@ -124,12 +127,27 @@ function lineOf({ id, state, reason, ...rest }: Replica): string {
   return `${id} at ${memberName(rest)}: ${reason === null ? state : `${state}, ${reason}`}`;
 }
 
-/** The member's slot, as elsewhere; its wallet if it is no longer on the contract. */
-export const memberName = ({ slot, member }: Named): string =>
-  slot === null ? member : `slot ${slot}`;
+/** The member's slot, as elsewhere, or its wallet if it is no longer on the contract. Its address tells the machine. */
+export function memberName({ slot, member, endpoint }: Named): string {
+  const name = slot === null ? member : `slot ${slot}`;
+  const host = URL.parse(endpoint ?? "")?.host;
+  return host === undefined ? name : `${name} (${host})`;
+}
+
+/** The states of a replica whose container could not be made or started, if it has no exit code. */
+const neverRan = ["pending", "pulling", "exited"];
 
 /** Advice for the user if a deployment does not run as requested. */
-export function adviceFor({ name, spec, replicas, formerImage }: Shown): string {
+export function adviceFor({ name, spec, replicas, formerImage, waiting }: Shown): string {
+  if (waiting === noEngine) {
+    return (
+      "It starts once a member has an engine: `DOCKER_SOCKET=/var/run/docker.sock npm start`, or " +
+      `\`docker compose -f compose.yaml -f compose/workloads.yaml up\`. \`dstack-cluster deployment remove ${name}\` takes it back.`
+    );
+  }
+  const hasRun = replicas.some(
+    ({ state, exitCode }) => exitCode !== null || !neverRan.includes(state),
+  );
   const { restart } = spec.policy;
   const hasEndedWell = replicas.some(({ state, exitCode }) => state === "exited" && exitCode === 0);
   const goesOn = restart === "never" ? "Nothing starts it again." : "Members go on trying.";
@@ -138,7 +156,7 @@ export function adviceFor({ name, spec, replicas, formerImage }: Shown): string 
     restart === "always" && hasEndedWell
       ? `${goesOn} A task that runs once takes \`--restart never\`.`
       : goesOn,
-    `${way("logs")} has what it printed.`,
+    ...(hasRun ? [`${way("logs")} has what it printed.`] : []),
     "`run` it again to correct it,",
     ...(formerImage === null ? [] : [`go back to what ran before by ${way("rollback")},`]),
     `or end it by ${way("remove")}.`,

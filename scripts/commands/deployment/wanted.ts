@@ -1,16 +1,19 @@
 /** The wanted deployment, from the command line, a file, or both. */
 
+import { buffer } from "node:stream/consumers";
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { z } from "zod";
 import type { deploymentSpec } from "../../../node/src/services/deployments/spec.ts";
 import { nameFor } from "../../../node/src/services/deployments/views.ts";
 import type { Env } from "../../../node/src/services/sealedEnv.ts";
+import { TextError, textOf } from "../../../node/src/textFile.ts";
 import { cores, variable } from "../../lib/arguments.ts";
 import { UsageError } from "../../lib/command.ts";
 import { readGivenText } from "../../lib/givenFile.ts";
 import { readJson } from "../../lib/readJson.ts";
 import { shellWords } from "../../lib/shellWord.ts";
 import { wholeNumber } from "../../lib/wholeNumber.ts";
+import { deploymentsIn } from "./composeFile.ts";
 
 /** The body of `POST /deploy`. The service knows the defaults. */
 export type SpecInput = z.input<typeof deploymentSpec>;
@@ -21,6 +24,8 @@ export type Wanted = {
   readonly secrets: Env;
   /** The login for the image's registry. */
   readonly login?: Login | undefined;
+  /** From a Compose file: settings that it leaves out are not kept. */
+  readonly isWhole?: boolean;
 };
 type Login = { readonly username: string; readonly password: string };
 
@@ -37,6 +42,8 @@ export type Given = {
   readonly egress?: boolean;
   readonly writable?: readonly string[];
   readonly executable?: readonly string[];
+  readonly volume?: readonly Volume[];
+  readonly stopGrace?: number;
   readonly entrypoint?: readonly string[];
   readonly capability?: readonly string[];
   readonly command?: readonly string[];
@@ -44,6 +51,7 @@ export type Given = {
   readonly restart?: string;
   readonly registryAuth?: Login;
 };
+type Volume = { readonly name: string; readonly path: string };
 export type Port = { readonly port: number; readonly published: number | null };
 
 const restarts = ["always", "on-failure", "never"];
@@ -52,8 +60,14 @@ export function withSpec(command: Command): Command {
   const listed = (text: string, before: readonly string[] = []) => [...before, text];
   return command
     .argument("[image]", "name@sha256:…; a tag is resolved once; sha256:… is one that members have")
-    .option("--file <file>", "the whole of it in JSON; what else is said here wins")
-    .option("--name <name>", "what it is called (default: after its image)")
+    .option(
+      "--file <file>",
+      "JSON: the settings, or a Compose project; - for the standard input. Other options win",
+    )
+    .option(
+      "--name <name>",
+      "what it is called (default: after its image); picks one service of a Compose project",
+    )
     .option("--replicas <count>", "how many of them", (text) => wholeNumber(text, 0, 100))
     .option("--port <port>", "such as 8000, or 8080:8000 for 8080 at each member; repeatable", port)
     .option("--env <name=value>", "a variable; a name alone: as it is set here; repeatable", vars)
@@ -68,6 +82,14 @@ export function withSpec(command: Command): Command {
     .option("--egress", "may open connections to the world")
     .option("--writable <folder>", "that it may write to, in memory; repeatable", listed)
     .option("--executable <folder>", "likewise, and it may run what is there; repeatable", listed)
+    .option(
+      "--volume <name:folder>",
+      "on its member's disk, such as data:/var/lib/db; repeatable",
+      volume,
+    )
+    .option("--stop-grace <seconds>", "from SIGTERM to SIGKILL (default: 10)", (text) =>
+      wholeNumber(text, 0, 600),
+    )
     .option("--capability <name>", "such as SETUID; repeatable", listed)
     .option("--entrypoint <program>", "in place of the image's entrypoint; repeatable", listed)
     .option(
@@ -86,18 +108,45 @@ export function withSpec(command: Command): Command {
 
 const vars = (text: string, before: Env = {}): Env => variable(text, before);
 
-/** Not checked here: the valid values depend on what exists. @throws UsageError without an image */
-export async function wantedOf(image: string | undefined, given: Given): Promise<Wanted> {
-  const { file, name, secret = {}, cpu, memory, port, capability, ...rest } = given;
+/**
+ * Not checked here: the valid values depend on what exists.
+ *
+ * @returns one deployment, or one for each service of a Compose project
+ * @throws UsageError without an image
+ */
+export async function wantedOf(
+  image: string | undefined,
+  given: Given,
+): Promise<readonly Wanted[]> {
+  const { file, name } = given;
+  const content = file === undefined ? {} : await specIn(file);
+  if (!("services" in content)) return [withOptions(content, image, given)];
+  const all = deploymentsIn(content);
+  const chosen = all.filter((service) => service.name === (name ?? service.name));
+  // A secret or a login is not meant for every service.
+  const isForOne = (image ?? given.secret ?? given.registryAuth) !== undefined;
+  if (chosen.length === 0 || (isForOne && chosen.length > 1)) {
+    const names = all.map((service) => service.name).join(", ");
+    throw new UsageError(`expected --name with one of the file's services: ${names}`);
+  }
+  return chosen.map((service) => ({ ...withOptions(service, image, given), isWhole: true }));
+}
+
+function withOptions(
+  before: z.output<typeof anySpec>,
+  image: string | undefined,
+  given: Given,
+): Wanted {
+  const { name, secret = {}, cpu, memory, port, capability, ...rest } = given;
   const { replicas, env, health, egress, writable, command, registryAuth } = rest;
-  const { atMostOnce, restart, entrypoint, executable } = rest;
-  const before = file === undefined ? {} : specIn(file);
+  const { atMostOnce, restart, entrypoint, executable, volume: volumes, stopGrace } = rest;
+  const stopGraceMs = stopGrace === undefined ? undefined : stopGrace * 1_000;
   const flags = {
     ...before,
     ...withoutUndefined({ image, name, replicas, env, health, egress, writable, command }),
-    ...withoutUndefined({ ports: port, capabilities: capability, entrypoint, executable }),
+    ...withoutUndefined({ ports: port, capabilities: capability, entrypoint, executable, volumes }),
     ...group("resources", before.resources, withoutUndefined({ cpu, memoryMb: memory })),
-    ...group("policy", before.policy, withoutUndefined({ atMostOnce, restart })),
+    ...group("policy", before.policy, withoutUndefined({ atMostOnce, restart, stopGraceMs })),
   };
   const chosen = image ?? before.image;
   if (chosen === undefined) throw new UsageError("expected an image, or --file with one");
@@ -121,10 +170,31 @@ const anySpec = z.looseObject({
   policy: inner,
 });
 
-function specIn(file: string): z.output<typeof anySpec> {
-  const read = readJson(readGivenText(file, "--file"), anySpec);
+async function specIn(file: string): Promise<z.output<typeof anySpec>> {
+  const text = file === "-" ? await standardInput() : readGivenText(file, "--file");
+  const read = readJson(text, anySpec);
   if (read.ok) return read.value;
-  throw new UsageError(`--file ${file}: ${read.problem}`);
+  const advice = /^services:/m.test(text)
+    ? "; for a Compose file: docker compose config --format json | dstack-cluster run --file -"
+    : "";
+  throw new UsageError(`--file ${file}: ${read.problem}${advice}`);
+}
+
+async function standardInput(): Promise<string> {
+  if (process.stdin.isTTY) throw new UsageError("--file -: expected JSON through a pipe");
+  try {
+    return textOf(await buffer(process.stdin));
+  } catch (error) {
+    throw error instanceof TextError ? new UsageError(`--file -: ${error.message}`) : error;
+  }
+}
+
+function volume(text: string, before: readonly Volume[] = []): readonly Volume[] {
+  const [, name, path] = /^(\w[^:/]*):(\/[^:]*)$/.exec(text) ?? [];
+  if (name !== undefined && path !== undefined) return [...before, { name, path }];
+  throw new InvalidArgumentError(
+    "Expected a name and a folder, such as data:/var/lib/db. A member's own folders cannot be mounted.",
+  );
 }
 
 const port = (text: string, before: readonly Port[] = []) => [...before, readPort(text)];

@@ -35,7 +35,10 @@ export type Trust = {
 };
 
 /** The cluster of `docker compose up`, if `start` was never used here and no chain is named. */
-export async function composedFor({ rpc, dataDir }: VerifyOptions): Promise<Composed | null> {
+export async function composedFor({
+  rpc,
+  dataDir,
+}: Pick<VerifyOptions, "rpc" | "dataDir">): Promise<Composed | null> {
   const isElsewhere = rpc.length > 0 || readRecord(layoutOf(dataDir).record) !== null;
   if (isElsewhere) return null;
   // Loaded only when it is needed.

@@ -40,7 +40,9 @@ export async function partsOf(project: string): Promise<Parts> {
 /** @throws ChangeError if containers are missing that a cluster needs */
 export function partsAmong(all: readonly Description[], project: string): Parts {
   const isClone = (part: Description) => part.labels[labels.clone] !== undefined;
-  const [clones, own] = [all.filter(isClone), all.filter((part) => !isClone(part))];
+  // Other containers inherit project and service from an image that compose has built, but never a number.
+  const numbered = all.filter((part) => part.labels[labels.number] !== undefined);
+  const [clones, own] = [all.filter(isClone), numbered.filter((part) => !isClone(part))];
   const service = (name: string) => {
     const found = own.find((part) => part.labels[labels.service] === name);
     if (found !== undefined) return found;

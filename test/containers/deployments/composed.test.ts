@@ -56,6 +56,9 @@ test("what may run but once ends without its node, by a guard that ends as well"
   await deploy({ ...server, name: single, policy, constraints: { members: [node.wallet] } });
   await expect.poll(async () => (await look(single)).urls.length, patient).toBe(1);
   expect(await guards()).toHaveLength(1);
+  const format = '{{.Name}} of "{{index .Config.Labels "com.docker.compose.project"}}"';
+  const guard = await docker(["inspect", "--format", format, ...(await guards())]);
+  expect(guard).toMatch(/^\/dstack-cluster-guard-\w+ of ""/);
 
   const container = await project.containerOf("node1");
   await docker(["kill", container]);

@@ -1,8 +1,11 @@
 /** Replicas start, are replaced and end as requested, whatever else happens around them. */
+import { execFile, spawn } from "node:child_process";
+import { once } from "node:events";
 import { readdir } from "node:fs/promises";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { promisify } from "node:util";
+import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { openFront } from "../../../scripts/commands/deployment/forward.ts";
 import { docker } from "../project.ts";
 import {
@@ -178,4 +181,66 @@ test("an entrypoint replaces the image's, and programs run only in the folders t
   await expect.poll(async () => (await members.show(name)).replicas[0]?.exitCode, patience).toBe(0);
   const [container = ""] = await containersOf(name);
   expect(await docker(["logs", container])).toBe("/tmp 126\n/data 126\n/opt/lib 0\n");
+});
+
+const commandLine = (...args: readonly string[]) => [
+  "scripts/main.ts",
+  ...args,
+  "--url",
+  members.cluster.nodes[0]?.url ?? "",
+];
+
+/** @returns its output and errors, whatever its exit code */
+async function cli(args: readonly string[], input = ""): Promise<string> {
+  const running = promisify(execFile)(process.execPath, commandLine(...args));
+  running.child.stdin?.end(input);
+  const { stdout, stderr } = await running.catch((error) => error);
+  return `${stderr}${stdout}`;
+}
+
+test("a Compose service keeps its volume through update, rollback and removal, until that is deleted", async () => {
+  const name = unique("db");
+  // It takes a second to end, and only then writes its last line.
+  const script =
+    'trap "sleep 1; echo end >> /data/log; exit" TERM; echo $$VERSION >> /data/log; echo has $$(cat /data/log); sleep 600 & wait';
+  const file = (VERSION: string) => {
+    const service = {
+      image,
+      command: ["sh", "-c", script],
+      environment: { VERSION },
+      volumes: [{ type: "volume", source: "data", target: "/data" }],
+      stop_grace_period: VERSION === "b" ? "0s" : "30s",
+      cpus: 0.1,
+    };
+    return JSON.stringify({ services: { [name]: service }, volumes: { data: null } });
+  };
+  const volumes = async () =>
+    (await docker(["volume", "ls", "--quiet", "--filter", `name=${name}`]))
+      .split("\n")
+      .filter(Boolean);
+  expect(await cli(["run", "--file", "-"], file("a"))).toContain("healthy: 1 of 1");
+  const follower = spawn(process.execPath, commandLine("deployment", "logs", name, "--follow"));
+  onTestFinished(() => void follower.kill());
+  const followerEnded = once(follower, "close");
+  let followed = "";
+  follower.stdout.on("data", (data) => {
+    followed += data;
+  });
+  await expect.poll(() => followed, patience).toContain("| has a\n");
+
+  expect(await cli(["run", "--file", "-"], file("b"))).toContain('+ env.VERSION: "b"');
+  expect(await cli(["deployment", "rollback", name, "--to", "1"])).toContain("healthy: 1 of 1");
+  await expect
+    .poll(() => followed.match(/has.*/g), patience)
+    .toEqual(["has a", "has a end b", "has a end b a"]);
+  expect(await cli(["deployment", "stats", name])).toMatch(/[\d.]+ of 0\.1 +[\d.]+ of 256/);
+  expect(await cli(["deployment", "members"])).toMatch(
+    new RegExp(`CPUs.*${name} [\\d-]+: healthy`),
+  );
+
+  expect(await cli(["deployment", "remove", name])).toContain("Its volumes stay");
+  expect(await followerEnded).toEqual([0, null]);
+  expect(await volumes()).toHaveLength(1);
+  expect(await cli(["deployment", "remove", name, "--volumes"])).toContain("Removed: data-");
+  expect(await volumes()).toEqual([]);
 });

@@ -1,11 +1,20 @@
 /** How owners change what should run. */
 import type { Served, Timer } from "../../framework/service.ts";
 import type { Rows } from "../../framework/tables.ts";
-import { lookSoon } from "./placement.ts";
+import { lookSoon, stop } from "./placement.ts";
 import { type DeploymentSpec, deploymentSpec, over, sameTemplate } from "./spec.ts";
-import { type Books, type Deployment, type DeploymentCall, type Former, note } from "./tables.ts";
+import {
+  type Books,
+  type Deployment,
+  type DeploymentCall,
+  type Former,
+  nameOf,
+  note,
+} from "./tables.ts";
 import { isThisMachine } from "./urls.ts";
-import { viewOf } from "./views.ts";
+import { forgetVersions, healthyVersions, keepVersions } from "./versions.ts";
+import { nameFor, viewOf } from "./views.ts";
+import { userOf } from "./volumes.ts";
 
 type Named = {
   readonly params: { readonly name: string };
@@ -25,14 +34,32 @@ export function begin(c: Asking, name: string, spec: DeploymentSpec, look: Timer
 }
 
 function run(c: Asking, deployment: Deployment, look: Timer<null>) {
+  requireSignedIn(c);
+  put(c, deployment.name, deployment);
+  lookSoon(c, look);
+  return viewOf(c, deployment);
+}
+
+function requireSignedIn(c: Asking): void {
   if (c.caller === null && !isThisMachine(c.leader)) {
     const detail =
       "expected somebody who has signed in, where others than this machine reach the members: enable the store's permissions";
     c.refuse(403, "deployment.anonymous", { detail });
   }
-  put(c, deployment.name, deployment);
+}
+
+export function remove(c: Books, name: string, look: Timer<null>): void {
+  put(c, name, null);
   lookSoon(c, look);
-  return viewOf(c, deployment);
+}
+
+/** The name that `POST /deploy` gives the image. Another image may have led to the same name, and is left alone. */
+export function nameOfImage(c: Asking, image: string): string {
+  const name = nameFor(image);
+  const running = c.deployments.get(name)?.spec.image ?? image;
+  if (running === image) return name;
+  const detail = `${name} runs ${running}: expected that image, or the deployment's name`;
+  return c.refuse(409, "deployment.other", { detail, name });
 }
 
 /** @param deployment null to remove it */
@@ -40,11 +67,14 @@ export function put(c: Books, name: string, deployment: Deployment | null): void
   if (deployment === null) {
     c.deployments.delete(name);
     c.formers.delete(name);
+    forgetVersions(c, name);
     c.waiting.delete(name);
     for (const [id] of c.happenings.entries(`${name}/`)) c.happenings.delete(id);
     return;
   }
   const former = formerOf(c, deployment);
+  const before = c.deployments.get(name);
+  if (before !== undefined && before.generation !== deployment.generation) keepVersions(c, before);
   if (former === null) c.formers.delete(name);
   else c.formers.set(name, former);
   c.deployments.set(name, deployment);
@@ -55,19 +85,26 @@ export function put(c: Books, name: string, deployment: Deployment | null): void
 
 /** The version that a deployment could roll back to: the last other one that was healthy; null if there was none. */
 export function formerOf(
-  c: Pick<Books, "deployments" | "formers">,
+  c: Pick<Books, "deployments" | "formers" | "versions">,
   { name, generation, spec }: Deployment,
 ): Former | null {
   const before = c.deployments.get(name);
   const former = c.formers.get(name);
   if (before !== undefined && before.generation !== generation && before.wasHealthy) {
-    return { spec: before.spec, image: before.image, generation: before.generation };
+    return formerIn(before);
   }
-  if (former === undefined || former.generation === generation) return null;
+  if (before === undefined || former === undefined) return null;
+  if (former.generation === generation) {
+    // A rollback leaves a version that never was healthy.
+    const other = healthyVersions(c, before).findLast((each) => each.generation !== generation);
+    return other === undefined ? null : formerIn(other);
+  }
   // A change of the number alone applies to the running replicas, whatever their version.
-  const isScaled = before?.generation === generation;
+  const isScaled = before.generation === generation;
   return isScaled ? { ...former, spec: { ...former.spec, replicas: spec.replicas } } : former;
 }
+
+const formerIn = ({ spec, image, generation }: Former): Former => ({ spec, image, generation });
 
 /** The specification with another number of replicas. */
 export function scaled(c: Named & { readonly body: { readonly replicas: number } }) {
@@ -75,17 +112,57 @@ export function scaled(c: Named & { readonly body: { readonly replicas: number }
 }
 
 /**
- * Runs the last healthy version before this one again, with the present number of replicas. Replicas of it that still
- * run are kept. A tag means the image that it meant then.
+ * Runs a healthy version again, with the present number of replicas. Replicas of it that still run are kept. A tag
+ * means the image that it meant then.
+ *
+ * @param number the version's; null for the last healthy one before this
  */
-export function rollBack(c: Asking & Named, look: Timer<null>) {
+export function rollBack(c: Asking & Named, number: string | null, look: Timer<null>) {
   const deployment = knownIn(c);
-  const { name, spec } = deployment;
-  const detail = `no other version of ${name} was healthy since it began: there is nothing to go back to`;
-  const former = c.formers.get(name) ?? c.refuse(409, "deployment.first", { detail, name });
+  const { spec } = deployment;
+  const former = formerIn(versionToRun(c, deployment, number));
   const back = { ...deployment, ...former, by: c.caller, changedMs: c.now, wasHealthy: true };
   const wanted = specOf({ ...former.spec, replicas: spec.replicas }, c.refuse);
   return run(c, { ...back, spec: wanted }, look);
+}
+
+function versionToRun(c: Asking, deployment: Deployment, number: string | null): Former {
+  const { name } = deployment;
+  const all = healthyVersions(c, deployment);
+  const found =
+    number === null ? c.formers.get(name) : all.find((each) => `${each.number}` === number);
+  if (found !== undefined) return found;
+  const numbers = all.map((each) => each.number).join(", ");
+  if (number !== null) {
+    const kept = all.length === 0 ? "none was healthy yet" : `expected one of ${numbers}`;
+    return c.refuse(404, "version.unknown", {
+      detail: `${name} has no such version: ${kept}`,
+      name,
+    });
+  }
+  const detail = all.every(({ generation }) => generation === deployment.generation)
+    ? `no other healthy version of ${name} is kept: \`run IMAGE --name ${name}\` replaces this one`
+    : `the chain took back a change of ${name}: name one of its versions ${numbers}`;
+  return c.refuse(409, "deployment.first", { detail, name });
+}
+
+/** Has a volume's member delete it. @param isForced also if a replica uses it, which is then replaced */
+export function removeVolume(c: Asking, key: string, isForced: boolean, look: Timer<null>): void {
+  requireSignedIn(c);
+  const unknown = "expected a volume that `deployment volumes` or GET /api/v1/volumes lists";
+  const volume = c.volumes.get(key) ?? c.refuse(404, "volume.unknown", { detail: unknown });
+  const { id, deployment, member } = volume;
+  const user = userOf(c, volume);
+  if (user !== undefined && !isForced) {
+    const detail = `replica ${user.id} at ${nameOf(c, member)} uses ${id}: force the removal to replace it by one with an empty volume`;
+    c.refuse(409, "volume.used", { detail });
+  }
+  if (user !== undefined) stop(c, user);
+  // A member that has left reports nothing. The data stays on its machine.
+  if (c.cluster.members.includes(member)) c.volumes.set(key, { ...volume, wanted: false });
+  else c.volumes.delete(key);
+  note(c, deployment, { member, text: `${c.caller ?? "somebody"} removed the volume ${id}` });
+  lookSoon(c, look);
 }
 
 /** The client's own fields, without defaults, merged over the existing deployment. */

@@ -6,6 +6,7 @@ import { change, put } from "./changes.ts";
 import { lookSoon } from "./placement.ts";
 import { namedSpec } from "./spec.ts";
 import type { Books, Deployment } from "./tables.ts";
+import { forgetVersions } from "./versions.ts";
 
 /** The source's name in `events`. */
 export const source = "deploymentbook";
@@ -74,6 +75,9 @@ function takeBack(c: Books, nth: number): void {
   put(c, name, before === null ? null : change(c, name, before.spec, before.by));
   // Otherwise `rollback` would run a version that the chain has reverted.
   c.formers.delete(name);
+  // The version before it has a new generation now, and is listed again once that is healthy.
+  const generations = [before, deployment].flatMap((each) => each?.generation ?? []);
+  forgetVersions(c, name, generations);
 }
 
 /** Most reverted transactions soon return in another block. Whatever somebody changed after the first time stays. */

@@ -1,7 +1,8 @@
 /** Applies a member's sign of life to the state. */
 import type { Timer } from "../../framework/service.ts";
-import { lookSoon, lostMs } from "./placement.ts";
+import { lookSoon } from "./placement.ts";
 import { isWell } from "./rollout.ts";
+import { lostMs } from "./silence.ts";
 import {
   type Books,
   bootOf,
@@ -11,12 +12,13 @@ import {
   type Sign,
   setWaiting,
 } from "./tables.ts";
+import { markUsed } from "./volumes.ts";
 
 /** Most images in one log entry, which also holds their deployments. Members repeat the rest. */
 const imagesMax = 32;
 
 export function onReport(c: Books, by: string, sign: Sign, look: Timer<null>): void {
-  const { beat, capacity, sealed, reason, replicas, gone, images, silent } = sign;
+  const { beat, endpoint, capacity, sealed, reason, replicas, gone, images, silent } = sign;
   const before = c.members.get(by);
   const slot = c.cluster.slots[by] ?? null;
   const boot = bootOf(beat);
@@ -26,6 +28,7 @@ export function onReport(c: Books, by: string, sign: Sign, look: Timer<null>): v
   const reported = {
     slot,
     member: by,
+    endpoint,
     capacity,
     sealed,
     reason,
@@ -37,6 +40,7 @@ export function onReport(c: Books, by: string, sign: Sign, look: Timer<null>): v
   c.members.set(by, reported);
   const isNews =
     (before?.silentMs ?? lostMs) >= lostMs ||
+    before?.reason !== reason ||
     before?.sealed?.memoryMb !== sealed?.memoryMb ||
     before?.capacity?.cpu !== capacity?.cpu ||
     before?.capacity?.memoryMb !== capacity?.memoryMb;
@@ -63,11 +67,23 @@ export function onReport(c: Books, by: string, sign: Sign, look: Timer<null>): v
     c.replicas.delete(place);
     hasChanged = true;
   }
+  hearOfVolumes(c, by, sign);
   for (const [name, image] of Object.entries(images).slice(0, imagesMax)) {
     hasChanged = hearOfImage(c, by, name, image) || hasChanged;
   }
   const isLeft = seeWhoLeaves(c);
   if (hearOfSilence(c, silent) || isLeft || hasChanged) lookSoon(c, look);
+}
+
+function hearOfVolumes(c: Books, by: string, { replicas, deletedVolumes = [] }: Sign): void {
+  for (const [place, { state, exitCode }] of Object.entries(replicas)) {
+    const replica = c.replicas.get(place);
+    if (replica?.member === by && (state === "healthy" || exitCode !== null)) markUsed(c, replica);
+  }
+  for (const key of deletedVolumes) {
+    const volume = c.volumes.get(key);
+    if (volume?.member === by && !volume.wanted) c.volumes.delete(key);
+  }
 }
 
 /** Changes of the contract trigger nothing here. @returns whether anything changed */

@@ -17,6 +17,9 @@ const folder = z
     /^\/(?!(proc|sys|dev|run\/dstack-cluster)(\/|$))[^\0/][^\0]*$/,
     "expected a folder below the root, such as /var/cache",
   );
+const volumeName = z
+  .string()
+  .regex(/^[a-zA-Z0-9][\w.-]{0,39}$/, "expected at most 40 letters, digits and _.-, such as data");
 /** A URL's path, with characters that a request line can hold. */
 const target = z
   .string()
@@ -29,9 +32,15 @@ const word = z.string().regex(/^[^\0]*$/, "expected no NUL");
 const listed = <Item extends z.ZodType>(item: Item, most = 64) => z.array(item).max(most);
 
 /** For programs that start as root and continue as another user. None of them reaches outside a container. */
-const capability = z.enum([
-  ...(["CHOWN", "DAC_OVERRIDE", "FOWNER", "KILL", "NET_BIND_SERVICE", "SETGID", "SETUID"] as const),
-]);
+export const capabilities = [
+  "CHOWN",
+  "DAC_OVERRIDE",
+  "FOWNER",
+  "KILL",
+  "NET_BIND_SERVICE",
+  "SETGID",
+  "SETUID",
+] as const;
 
 const often = {
   everyMs: z.int().min(100).max(3_600_000).default(5_000),
@@ -106,7 +115,9 @@ const template = {
   writable: listed(folder).default([]),
   /** Like `writable`, but programs and libraries in them may be run. It may name `/tmp`. */
   executable: listed(folder).optional(),
-  capabilities: listed(capability).default([]),
+  /** Folders on its member's disk, which outlast the container. The replica stays with that member. */
+  volumes: listed(z.strictObject({ name: volumeName, path: folder }), 8).optional(),
+  capabilities: listed(z.enum(capabilities)).default([]),
   health: health.nullable().default(null),
 };
 export const templateOf = z.object(template);
@@ -141,6 +152,8 @@ const fields = z.strictObject({
        */
       stopAfterDisconnectMs: z.int().min(5_000).max(86_400_000).nullable().default(null),
       restart: z.enum(["always", "on-failure", "never"]).default("always"),
+      /** The time from SIGTERM to SIGKILL; 10 s if it is absent. A member that is cut off does not wait. */
+      stopGraceMs: z.int().min(0).max(600_000).optional(),
     })
     .prefault({}),
 });
@@ -178,8 +191,9 @@ function requirePossible(wanted: DeploymentSpec, { addIssue }: z.RefinementCtx):
   if (policy.atMostOnce && replicas > 1) {
     refuse("replicas", "expected at most 1 with policy.atMostOnce");
   }
-  for (const field of ["writable", "executable"] as const) {
-    const folders = wanted[field] ?? [];
+  const { writable, executable = [], volumes = [] } = wanted;
+  const onDisk = volumes.map(({ path }) => path);
+  for (const [field, folders] of Object.entries({ writable, executable, volumes: onDisk })) {
     if (folders.some((path) => posix.normalize(path) !== path)) {
       // Engines resolve such paths, which could lead to a folder that no workload may have.
       refuse(field, "expected folders without //, /./ and /../");
@@ -187,6 +201,7 @@ function requirePossible(wanted: DeploymentSpec, { addIssue }: z.RefinementCtx):
     const file = folders.find((path) => enginesFiles.includes(path));
     if (file !== undefined) refuse(field, `expected folders: ${file} is a file`);
   }
+  for (const problem of problemsOfVolumes(wanted)) refuse("volumes", problem);
   const published = ports.flatMap((each) => each.published ?? []);
   const own = ports.map((each) => each.port);
   if (new Set(published).size < published.length || new Set(own).size < own.length) {
@@ -196,6 +211,21 @@ function requirePossible(wanted: DeploymentSpec, { addIssue }: z.RefinementCtx):
     refuse("health.port", "expected one of the ports");
   }
 }
+
+function* problemsOfVolumes({ volumes = [], writable, executable = [], update }: DeploymentSpec) {
+  const resolved = (path: string) => posix.resolve("/", path);
+  const paths = volumes.map(({ path }) => resolved(path));
+  const names = volumes.map(({ name }) => name);
+  if (new Set(names).size < names.length || new Set(paths).size < paths.length) {
+    yield "expected each name and each path once";
+  }
+  const both = [...writable, ...executable].find((path) => paths.includes(resolved(path)));
+  if (both !== undefined) yield `expected ${both} either in memory or on a volume`;
+  if (volumes.length > 0 && update.maxUnavailable === 0) {
+    yield "expected update.maxUnavailable above 0: a replica ends before the next one gets its volumes";
+  }
+}
+
 export const deploymentSpec = requestSchema.superRefine(requirePossible);
 export const namedSpec = requestSchema
   .extend({ name: deploymentName })

@@ -9,6 +9,7 @@ import {
 } from "../../framework/service.ts";
 import type { Rows } from "../../framework/tables.ts";
 import { onChain } from "../events/handlers.ts";
+import { strategies } from "../jobs/strategy.ts";
 import { sealedCapacity, verdict } from "./sealedRoom.ts";
 import { deploymentName, keptSpec } from "./spec.ts";
 
@@ -36,6 +37,35 @@ const former = deployment
   .pick({ spec: true, image: true })
   .extend({ generation: z.int().default(0) });
 export type Former = z.output<typeof former>;
+
+/** A version of a deployment that was healthy. */
+const version = former.extend({
+  /** Counts a deployment's healthy versions, from 1. */
+  number: z.int(),
+  /** Of its deployment, to tell it from an earlier one with the same name. */
+  createdMs: time,
+  /** When it was asked for, and by whom; null if that was not stored. */
+  changedMs: time.nullable(),
+  by: z.string().nullable(),
+});
+export type Version = z.output<typeof version>;
+
+const volume = z.object({
+  /** Its name, and the id of its first replica. */
+  id: z.string(),
+  deployment: deploymentName,
+  name: z.string(),
+  /** Its member's wallet. */
+  member: z.string(),
+  /** The log index at which it was added. */
+  index: z.int(),
+  createdMs: time,
+  /** Whether a replica has run with it, so that it may hold data. */
+  wasUsed: z.boolean(),
+  /** false while its member is to delete it, and to report that. */
+  wanted: z.boolean(),
+});
+export type Volume = z.output<typeof volume>;
 
 const states = [
   ...(["pending", "pulling", "starting", "healthy", "unhealthy", "exited"] as const),
@@ -73,6 +103,11 @@ const replica = z.object({
   atMostOnce: z.boolean(),
   /** The boot of its member that began it. If it must be unique, no other may. null: none yet; "": unknown. */
   boot: z.string().nullable().default(""),
+  /** The ids of its volumes; absent if it has none. */
+  volumes: z.array(z.string()).optional(),
+  stopGraceMs: z.number().optional(),
+  /** Why the planner chose its member. */
+  placement: z.string().optional(),
   ...reportedFields,
 });
 export type Replica = z.output<typeof replica>;
@@ -88,6 +123,8 @@ const member = z.object({
   slot: z.int().nullable().default(null),
   /** Its wallet. */
   member: z.string(),
+  /** Its URL for clients. Members and leaders of e48c7c7e leave it out. */
+  endpoint: z.string().optional(),
   /** The capacity of its machine for workloads; null if it has no engine, or publishes it only sealed. */
   capacity: machine.nullable(),
   /** The same, readable only by members. */
@@ -126,11 +163,16 @@ export type Happened = z.output<typeof happened>;
 
 export const books = {
   ...onChain,
+  strategies,
   deployments: table(deployment, kept),
   /** Keyed by deployment: why replicas are missing. Separate, because it changes often, and deployments may be long. */
   waiting: table(z.string(), kept),
   /** Keyed by deployment: the last other version that was healthy. */
   formers: table(former, kept),
+  /** Keyed by `NAME/` and the version's number. */
+  versions: table(version, kept),
+  /** Keyed by `NAME/ID`. They stay when their deployment is removed. */
+  volumes: table(volume, kept),
   /** Keyed by `NAME/ID`. */
   replicas: table(replica, kept),
   members: table(member, kept),
@@ -154,6 +196,7 @@ export type DeploymentCall<Body = unknown, Params = unknown, Query = unknown> = 
 /** One sign of life of a member. */
 export const sign = z.object({
   beat: z.string().max(64),
+  endpoint: z.string().max(2_048).optional(),
   capacity: machine.nullable(),
   sealed: sealedCapacity.nullable(),
   reason: z.string().max(2_048).nullable(),
@@ -161,6 +204,8 @@ export const sign = z.object({
   replicas: z.record(z.string(), z.object(reportedFields)),
   /** Replicas of which nothing is left here. */
   gone: z.array(z.string()),
+  /** Volumes that this member has deleted, by `NAME/ID`. */
+  deletedVolumes: z.array(z.string()).optional(),
   /** Keyed by deployment: the image that a tag means, or why this member cannot resolve it. */
   images: z.record(
     z.string(),
@@ -185,6 +230,12 @@ export function versionOf(
   if (deployment === undefined || deployment.generation === generation) return deployment ?? null;
   const former = c.formers.get(name);
   return former?.generation === generation ? { ...deployment, ...former } : null;
+}
+
+/** The oldest come first. */
+export function replicasOf(c: { readonly replicas: Rows<Replica> }, name: string) {
+  const all = [...c.replicas.entries(`${name}/`)].map(([, replica]) => replica);
+  return all.sort((a, b) => Number.parseInt(a.id, 10) - Number.parseInt(b.id, 10));
 }
 
 export function slotOf({ members }: { readonly members: Rows<Member> }, wallet: string) {

@@ -1,8 +1,15 @@
 /** Deployments as clients see them. */
 import type { Rows } from "../../framework/tables.ts";
-import { lostMs, replicasOf } from "./placement.ts";
+import { isServing, lostMs, silenceOf } from "./silence.ts";
 import { deploymentName } from "./spec.ts";
-import { type Deployment, type Former, type Member, type Replica, slotOf } from "./tables.ts";
+import {
+  type Deployment,
+  type Former,
+  type Member,
+  type Replica,
+  replicasOf,
+  slotOf,
+} from "./tables.ts";
 
 type Shown = {
   readonly replicas: Rows<Replica>;
@@ -14,37 +21,43 @@ type Shown = {
 export function viewOf(c: Shown, deployment: Deployment) {
   const replicas = replicasOf(c, deployment.name);
   const former = c.formers.get(deployment.name);
-  const healthy = replicas.filter(({ state }) => state === "healthy");
+  const shown = replicas.map((replica) => containerOf(c, replica));
+  const serving = replicas.filter((replica) => isServing(c, replica));
   return {
     ...deployment,
     /** Why replicas are missing; null if none are, or they are on their way. */
     waiting: c.waiting.get(deployment.name) ?? null,
     /** The image that a rollback would run again; null if no other version was healthy. */
     formerImage: former === undefined ? null : (former.image ?? former.spec.image),
-    healthy: healthy.length,
-    /** The URLs of healthy replicas. */
-    urls: healthy.flatMap(({ urls }) => urls.map(({ url }) => url)),
-    replicas: replicas.map((replica) => containerOf(c, replica)),
+    healthy: shown.filter(({ state }) => state === "healthy").length,
+    /** The URLs of replicas that clients should use. */
+    urls: serving.flatMap(({ urls }) => urls.map(({ url }) => url)),
+    replicas: shown,
   };
 }
 
 export function containerOf(c: Pick<Shown, "members">, replica: Replica) {
   const { deployment, id, member, generation, wanted, state, reason, restarts, urls } = replica;
   const { exitCode, sinceMs, resources } = replica;
+  const silence = silenceOf(c, replica);
   return {
     deployment,
     id,
     slot: slotOf(c, member),
     member,
+    endpoint: c.members.get(member)?.endpoint ?? null,
     generation,
     wanted,
-    state,
-    reason,
+    state: silence === null ? state : ("silent" as const),
+    reason: silence ?? reason,
     restarts,
-    urls,
+    urls: silence === null || isServing(c, replica) ? urls : [],
     exitCode,
     sinceMs,
     resources,
+    /** Why its member was chosen; null if a leader of e48c7c7e chose it. */
+    placement: replica.placement ?? null,
+    volumes: replica.volumes ?? [],
   };
 }
 
@@ -57,13 +70,13 @@ export function machinesIn(c: {
     replica.state === "lost" ? [] : replica,
   );
   return [...c.members.entries()].map(
-    ([, { slot, member, capacity, sealed, reason, silentMs }]) => {
+    ([, { slot, member, endpoint = null, capacity, sealed, reason, silentMs }]) => {
       const here = held.filter((each) => each.member === member);
       const given = (resource: "cpu" | "memoryMb") =>
         here.reduce((sum, { resources }) => sum + resources[resource], 0);
       const used = { cpu: given("cpu"), memoryMb: given("memoryMb") };
       const states = { sealed: sealed !== null, lost: silentMs >= lostMs };
-      return { slot, member, capacity, used, reason, ...states };
+      return { slot, member, endpoint, capacity, used, reason, ...states };
     },
   );
 }

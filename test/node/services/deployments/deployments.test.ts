@@ -168,7 +168,11 @@ test("a tag is looked up once: what it stands for later changes nothing", async 
 test("a plan says what would come, and changes nothing", async () => {
   const fleet = await running();
   const { body } = await fleet.call("POST /api/v1/deployments/:name/plan", { image, replicas: 5 });
-  const start = fleet.members.map((member, slot) => ({ slot, member }));
+  const start = fleet.members.map((member, slot) => ({
+    slot,
+    member,
+    placement: expect.any(String),
+  }));
   expect(start).toEqual(expect.arrayContaining(body.start));
   expect([body.start.length, body.stop]).toEqual([2, []]);
   expect(fleet.replicas()).toHaveLength(3);
@@ -256,4 +260,16 @@ test("what members say of a failure may be long, and break off within a characte
     state: "exited",
     reason: `${"x".repeat(999)}\ufffd`,
   });
+});
+
+test("undeploy removes a deployment by its name or its image, and never another image's", async () => {
+  const fleet = createFleet();
+  for (const name of ["web", "shop"]) await fleet.call("POST /deploy", { name, image: "web:1" });
+  const undeploy = async (body: object) => (await fleet.call("POST /undeploy", body)).status;
+  expect(await undeploy({ image: "other/web:1" })).toBe(409);
+  expect([await undeploy({ image: "web:1" }), await undeploy({ name: "shop" })]).toEqual([
+    200, 200,
+  ]);
+  expect(await undeploy({ name: "shop" })).toBe(404);
+  expect((await fleet.call("GET /api/v1/deployments")).body).toEqual([]);
 });

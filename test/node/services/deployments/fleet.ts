@@ -4,6 +4,7 @@ import { deployments } from "../../../../node/src/services/deployments/index.ts"
 import { type Sign, sign } from "../../../../node/src/services/deployments/tables.ts";
 import { wakeHandlers } from "../../../../node/src/services/events/handlers.ts";
 import { newestFirst, onChain } from "../../../../node/src/services/events/tables.ts";
+import { choices, strategies } from "../../../../node/src/services/jobs/strategy.ts";
 import { inMemory } from "../../../../node/src/testing/inMemory.ts";
 
 export type Shown = {
@@ -38,8 +39,15 @@ const chain = service("chain", { ...onChain, unused: table(z.null()) })
     wakeHandlers(c);
   });
 
+/** Chooses as the service `jobs` does. */
+const operator = service("operator", { strategies }).command(
+  "POST /strategy",
+  { body: choices },
+  (c) => c.strategies.set(c.body),
+);
+
 export function createFleet() {
-  const cluster = inMemory([deployments, chain]);
+  const cluster = inMemory([deployments, chain, operator]);
   const { members } = cluster.cluster;
   const beats = new Map<string, string>();
 

@@ -55,7 +55,8 @@ test.each([
   [["web:1", "--name", "Web"], "name: expected a name"],
 ])("what cannot be is refused before anything is sent: %j", async (args, reason) => {
   const { image, ...given } = parseImageOptions(args);
-  const asked = requestFor(clusterWith(null), await wantedOf(image, given));
+  const [first = wanted] = await wantedOf(image, given);
+  const asked = requestFor(clusterWith(null), first);
   await expect(asked).rejects.toThrow(reason);
 });
 

@@ -11,7 +11,7 @@ test.each([
   ["3 of 3", [well, well, well]],
   ["0 of 3 new, 3 old", [old, old, old, { ...well, state: "unhealthy" }]],
   ["2 of 3 new, 1 old", [well, well, old]],
-  ["0 of 3, 1 done", [done, { ...done, exitCode: 1 }]],
+  ["0 of 3, 1 done, 1 failed", [done, { ...done, exitCode: 1 }]],
 ])("%s are healthy, as a person is told", (expected, replicas) => {
   const spec = { replicas: 3, image: "web:3", command: [], policy: { restart: "never" } };
   const its = { name: "web", generation: 7, image: "web:3", waiting: null, urls: [] };

@@ -50,6 +50,20 @@ test("it tells each change once, and ends when all are healthy and none is an ol
   ]);
 });
 
+test("without an engine at any member it ends at once, with the remedy", async () => {
+  const waiting = "no member can: it has no container engine (DOCKER_SOCKET)";
+  const look = { image: null, waiting, replicas: [] };
+  expect((await wait(look, { replicas: [{ ...replica, state: "healthy" }] })).problem).toBe(
+    waiting,
+  );
+  expect(adviceFor({ ...shop, ...look } as unknown as Shown)).toContain("compose/workloads.yaml");
+});
+
+test("nobody is sent to the logs of what never ran", () => {
+  const replicas = [{ ...replica, state: "exited", exitCode: null }];
+  expect(adviceFor({ ...shop, replicas } as unknown as Shown)).not.toContain("logs");
+});
+
 test("one that fails again and again is waited for no more, and says why", async () => {
   const exited = { ...replica, state: "exited", reason: "it ended with 1: no such table" };
   const { problem } = await wait(

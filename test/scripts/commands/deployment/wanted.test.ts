@@ -5,11 +5,11 @@ import { Command } from "commander";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { isOfImage, parseDeployOptions } from "../../../../scripts/commands/deploy/cli.ts";
 import { parseImageOptions } from "../../../../scripts/commands/deployment/cli.ts";
-import { wantedOf, withSpec } from "../../../../scripts/commands/deployment/wanted.ts";
+import { type Wanted, wantedOf, withSpec } from "../../../../scripts/commands/deployment/wanted.ts";
 
 function wanted(...args: readonly string[]) {
   const { image, ...given } = parseImageOptions(args);
-  return wantedOf(image, given);
+  return wantedOf(image, given).then(([first]) => first as Wanted);
 }
 
 test("what is said is sent, and nothing else", async () => {

@@ -48,3 +48,8 @@ test("a node that is not there is named, with those that are", () => {
     "node3 is unknown; expected one of node1, node2, node10",
   );
 });
+
+test("a container that only inherits compose's labels from its image is no node", () => {
+  const guard = { ...container("node1"), name: "agitated", labels: { [labels.service]: "node1" } };
+  expect(partsAmong([guard, ...whole], "p").nodes).toEqual(partsAmong(whole, "p").nodes);
+});

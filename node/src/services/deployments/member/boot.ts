@@ -6,7 +6,7 @@
  */
 import { randomUUID } from "node:crypto";
 import { setTimeout as pause } from "node:timers/promises";
-import { surelyOverMs } from "../placement.ts";
+import { surelyOverMs } from "../silence.ts";
 import type { Member, Replica } from "../tables.ts";
 import { nowMs as now } from "./guard.ts";
 

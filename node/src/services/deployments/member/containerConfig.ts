@@ -1,9 +1,9 @@
 /**
  * The engine's configuration for a replica's container.
  *
- * Safety assumes: engine and kernel enforce a container's limits. It gets no network unless it has ports, no disk, only
- * the capabilities that it asks for, and limited memory, processors and processes. All that it sees of the member is
- * the folder with its own workload socket.
+ * Safety assumes: engine and kernel enforce a container's limits. It gets no network unless it has ports, no disk but its
+ * volumes, only the capabilities that it asks for, and limited memory, processors and processes. All that it sees of
+ * the member is the folder with its own workload socket.
  */
 import { hash } from "node:crypto";
 import { posix } from "node:path";
@@ -16,12 +16,16 @@ const logBytes = { "max-size": "1m", "max-file": "2" };
 /** If memory runs out, the kernel ends workloads before the node. */
 const firstToEnd = 500;
 
+/** `volume` is the engine's name for it. */
+export type Mount = { readonly volume: string; readonly path: string };
+
 export type Replica = {
   readonly template: Template;
   /** The engine's name for the image. */
   readonly image: string;
   /** Folders for which the image declares volumes. */
   readonly volumes: readonly string[];
+  readonly mounts: readonly Mount[];
   /** Includes the sealed variables. */
   readonly env: Readonly<Record<string, string>>;
   readonly labels: Readonly<Record<string, string>>;
@@ -79,7 +83,14 @@ export function containerFor(replica: Replica): object {
       // The engine's resolver would send queries to the outside for the container.
       ...(network === null || template.egress ? {} : { Dns: ["127.0.0.1"] }),
       Tmpfs: inMemory(replica, resources.memoryMb),
-      Mounts: [{ Type: "bind", Source: socketFolder, Target: socketMount, ReadOnly: true }],
+      Mounts: [
+        { Type: "bind", Source: socketFolder, Target: socketMount, ReadOnly: true },
+        ...replica.mounts.map(({ volume, path }) => ({
+          Type: "volume",
+          Source: volume,
+          Target: path,
+        })),
+      ],
       LogConfig: { Type: "json-file", Config: logBytes },
       // The member restarts it. The engine would do so even while the member is cut off.
       RestartPolicy: { Name: "no" },
@@ -88,14 +99,18 @@ export function containerFor(replica: Replica): object {
 }
 
 /** In-memory folders: `/tmp`, and all others that the container may write to. */
-function inMemory({ template, volumes }: Replica, memoryMb: number): Record<string, string> {
+function inMemory(
+  { template, volumes, mounts }: Replica,
+  memoryMb: number,
+): Record<string, string> {
   const resolved = (paths: readonly string[]) => paths.map((path) => posix.resolve("/", path));
   const executable = resolved(template.executable ?? []);
   const folders = ["/tmp", ...resolved([...template.writable, ...volumes]), ...executable];
+  const mounted = [socketMount, ...resolved(mounts.map(({ path }) => path))];
   const options = `rw,nosuid,nodev,mode=1777,size=${memoryMb}m`;
   return Object.fromEntries(
     folders
-      .filter((path) => path !== socketMount)
+      .filter((path) => !mounted.includes(path))
       .map((path) => [path, `${options},${executable.includes(path) ? "exec" : "noexec"}`]),
   );
 }

@@ -4,7 +4,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import type { Template } from "../spec.ts";
 import type { Replica } from "../tables.ts";
 import { urlFor } from "../urls.ts";
-import { containerFor, templateHash } from "./containerConfig.ts";
+import { containerFor, type Mount, templateHash } from "./containerConfig.ts";
 import { type Engine, EngineError, unframed } from "./engine.ts";
 import type { Machine } from "./machine.ts";
 import { type Networks, unless } from "./networks.ts";
@@ -41,6 +41,11 @@ export const aloneLabel = "dstack-cluster.alone-ms-max";
 /** Label with the `templateHash` of its template. */
 const templateLabel = "dstack-cluster.template";
 const folderLabel = "dstack-cluster.folder";
+/** Compose writes these on the images that it builds. Containers inherit them, and would pass for its services. */
+export const outsideCompose = {
+  "com.docker.compose.project": "",
+  "com.docker.compose.service": "",
+};
 /** Part of a container's name, to tell apart members that share an engine. */
 const nodeDigits = 6;
 const againMs = 1_000;
@@ -141,6 +146,7 @@ export type Making = {
   readonly template: Template;
   readonly image: string;
   readonly volumes: readonly string[];
+  readonly mounts: readonly Mount[];
   readonly env: Readonly<Record<string, string>>;
   /** The folder of its workload socket, by its path at this node. */
   readonly folder: string;
@@ -148,12 +154,13 @@ export type Making = {
 
 /** @returns the container's id */
 export async function makeContainer(workloadHost: WorkloadHost, making: Making): Promise<string> {
-  const { engine, machine, networks, label } = workloadHost;
+  const { machine, networks, label } = workloadHost;
   const { place, aloneMsMax, template, folder } = making;
   const [owner = "", node = ""] = label.split("=");
   const body = containerFor({
     ...making,
     labels: {
+      ...outsideCompose,
       [owner]: node,
       [placeLabel]: place,
       [templateLabel]: templateHash(template),
@@ -165,12 +172,20 @@ export async function makeContainer(workloadHost: WorkloadHost, making: Making):
       template.ports.length === 0 && !template.egress ? null : await networks.forWorkload(template),
     publishedAt: machine.publishedAt,
   });
+  return createNamed(workloadHost, place.replace("/", "-"), body).catch(
+    template.sealedEnv === null ? rethrow : withoutItsWords,
+  );
+}
+
+/** The name is only for people: if it is taken, the engine chooses another one. @returns the container's id */
+export async function createNamed(
+  { engine, label }: Pick<WorkloadHost, "engine" | "label">,
+  prefix: string,
+  body: object,
+): Promise<string> {
   const create = (query: Readonly<Record<string, string>>) =>
-    engine
-      .json<{ Id: string }>("POST", "/containers/create", { query, body })
-      .catch(template.sealedEnv === null ? rethrow : withoutItsWords);
-  // The name is only for people: if it is taken, the engine chooses another one.
-  const name = `${place.replace("/", "-")}-${node.slice(0, nodeDigits)}`;
+    engine.json<{ Id: string }>("POST", "/containers/create", { query, body });
+  const name = `${prefix}-${label.split("=")[1]?.slice(0, nodeDigits)}`;
   const { Id } = (await create({ name }).catch(unless(409))) ?? (await create({}));
   return Id;
 }

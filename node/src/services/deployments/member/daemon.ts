@@ -8,8 +8,8 @@
 import { setTimeout as pause } from "node:timers/promises";
 import { reasonOf } from "../../../errors.ts";
 import type { At } from "../../../framework/service.ts";
-import { lostMs } from "../placement.ts";
 import { capacityKey, sealCapacity } from "../sealedRoom.ts";
+import { lostMs } from "../silence.ts";
 import {
   type books,
   type Deployment,
@@ -17,6 +17,7 @@ import {
   type Replica,
   type Sign,
   type SignReport,
+  type Volume,
   versionOf,
 } from "../tables.ts";
 import { type Boot, createBoot } from "./boot.ts";
@@ -30,6 +31,7 @@ import { envOf, loginOf } from "./openSecrets.ts";
 import { pendingReports, pendingWithoutEngine } from "./pendingReports.ts";
 import { type Keeper, keepReplica, shortened } from "./replica.ts";
 import { createGuarded } from "./startGuard.ts";
+import { deleteVolume } from "./volumes.ts";
 
 type MemberContext = At<typeof books>;
 
@@ -58,6 +60,7 @@ export async function runWorkloads(
   const silence = createLastHeard();
   const engine = findEngine(at, machine);
   const images = createResolver(at);
+  const deleter = createDeleter(at);
   const tidying = oneAtATime(at, "containers without a deployment are left", againMs);
   const guarded = createGuarded({
     socket: machine.socket ?? "",
@@ -85,6 +88,8 @@ export async function runWorkloads(
         guarded,
         boot,
         lookAt: (place: string) => at.read(({ replicas }) => replicas.get(place)),
+        volumesOf: ({ deployment, volumes = [] }: Replica) =>
+          at.read((c) => volumes.flatMap((id) => c.volumes.get(`${deployment}/${id}`) ?? [])),
         envOf: (deployment: Deployment) => envOf(at, deployment),
         // Reads the present version, because a wrong login gets replaced while the replica keeps trying.
         loginOf: (deployment: Deployment) =>
@@ -109,6 +114,7 @@ export async function runWorkloads(
       });
       if (isCurrent) tidying(() => removeOrphans(workloadHost, (place) => keepers.has(place)));
       images.look(workloadHost, deployments);
+      deleter.look(workloadHost, seen.unwanted);
     }
     voice.say(
       {
@@ -116,6 +122,7 @@ export async function runWorkloads(
         sealed: stands?.sealed ?? null,
         reason,
         images: images.found(seen),
+        deletedVolumes: deleter.done(seen.unwanted),
         silent: silence.toSay(others),
         ...(machine.socket === null
           ? pendingWithoutEngine(own, reason)
@@ -141,11 +148,22 @@ function createVoice(at: MemberContext, report: SignReport, boot: Boot) {
       return lastAccepted.nth > 0 && beatBoot === boot.id && Number(nth) >= lastAccepted.nth;
     },
     say(sign: Omit<Sign, "beat">, { self, isBusy }: Pick<View, "self" | "isBusy">): void {
-      const { replicas, images, silent, gone, capacity, sealed, reason } = sign;
+      const {
+        replicas,
+        images,
+        silent,
+        gone,
+        deletedVolumes = [],
+        capacity,
+        sealed,
+        reason,
+      } = sign;
       // A cluster that runs no workloads should write nothing to the log for them.
       if (capacity === null && sealed === null && self === undefined && !isBusy) return;
       const isNews =
-        [replicas, images, silent, gone].some((each) => Object.keys(each).length > 0) ||
+        [replicas, images, silent, gone, deletedVolumes].some(
+          (each) => Object.keys(each).length > 0,
+        ) ||
         self?.capacity?.memoryMb !== capacity?.memoryMb ||
         self?.sealed?.memoryMb !== sealed?.memoryMb ||
         self?.reason !== reason;
@@ -153,7 +171,7 @@ function createVoice(at: MemberContext, report: SignReport, boot: Boot) {
       saying(async () => {
         const sent = { nth: sentNth + 1, atMs: nowMs() };
         [sentNth, sentMs] = [sent.nth, sent.atMs];
-        await at.report(report, { ...sign, beat: `${boot.id}/${sent.nth}` });
+        await at.report(report, { ...sign, endpoint: at.endpoint, beat: `${boot.id}/${sent.nth}` });
         lastAccepted = sent;
       });
     },
@@ -168,7 +186,10 @@ function findEngine(at: MemberContext, { socket, isSealed }: OwnMachine) {
   let known: Stands | null = null;
   let found: { readonly stands: Stands | null; readonly reason: string | null } = {
     stands: null,
-    reason: "it has no container engine (DOCKER_SOCKET)",
+    reason:
+      socket === null
+        ? "it has no container engine (DOCKER_SOCKET)"
+        : "its container engine has not answered yet",
   };
   return () => {
     if (socket !== null) {
@@ -224,15 +245,39 @@ export function createResolver(at: MemberContext) {
   };
 }
 
+/** Deletes the volumes that their owners have removed. */
+function createDeleter(at: MemberContext) {
+  const deleting = oneAtATime(at, "removed volumes are not deleted", lookMs.idle);
+  let deleted: readonly string[] = [];
+  type Unwanted = ReadonlyMap<string, Volume>;
+  return {
+    look(workloadHost: WorkloadHost, unwanted: Unwanted): void {
+      if (unwanted.size === 0) return;
+      deleting(async () => {
+        const gone: string[] = [];
+        for (const [key, volume] of unwanted) {
+          if (await deleteVolume(workloadHost, volume)) gone.push(key);
+        }
+        deleted = gone;
+      });
+    },
+    /** The deletions that the cluster does not know of yet. */
+    done: (unwanted: Unwanted) => deleted.filter((key) => unwanted.has(key)),
+  };
+}
+
 type View = ReturnType<typeof lookAt>;
 
 function lookAt(at: MemberContext) {
-  return at.read(({ deployments, waiting, replicas, members }) => {
+  return at.read(({ deployments, waiting, replicas, members, volumes }) => {
     const all = [...members.entries()].map(([, member]) => member);
     return {
       deployments: new Map(deployments.entries()) as ReadonlyMap<string, Deployment>,
       waiting: new Map(waiting.entries()) as ReadonlyMap<string, string>,
       own: new Map([...replicas.entries()].filter(([, replica]) => replica.member === at.member)),
+      unwanted: new Map(
+        [...volumes.entries()].filter(([, { member, wanted }]) => member === at.member && !wanted),
+      ),
       self: all.find(({ member }) => member === at.member),
       others: all.filter(({ member }) => member !== at.member),
       isBusy: deployments.size > 0 || replicas.size > 0,

@@ -125,11 +125,16 @@ function messageIn(answer: Buffer): string {
  * @param framed each frame has a head of 8 bytes: the stream, three zeros, the length
  */
 export function unframed(framed: Buffer): string {
+  return Buffer.concat(framesOf(framed)).toString("utf8");
+}
+
+/** The frames' contents. In a log, each is one line, or one part of a long line. */
+export function framesOf(framed: Buffer): readonly Buffer[] {
   const texts: Buffer[] = [];
   for (let at = 0; at + 8 <= framed.length; ) {
     const end = at + 8 + framed.readUInt32BE(at + 4);
     texts.push(framed.subarray(at + 8, end));
     at = end;
   }
-  return Buffer.concat(texts).toString("utf8");
+  return texts;
 }

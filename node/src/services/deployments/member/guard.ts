@@ -3,7 +3,7 @@
  * to the node: that may be killed, hang, or wait for the chain while its workloads run.
  *
  * Safety assumes: the engine restarts this container if its process is killed, and ends a container within `endingMs`
- * of `placement.ts`, less the time that this process waits. If somebody stops or kills it by the engine's API, it stays
+ * of `silence.ts`, less the time that this process waits. If somebody stops or kills it by the engine's API, it stays
  * away until its node starts another.
  */
 import { rm } from "node:fs/promises";

@@ -1,5 +1,5 @@
 /** Measures by this member's monotonic clock how long others have been silent, since it saw their last sign of life. */
-import { lostMs } from "../placement.ts";
+import { lostMs } from "../silence.ts";
 import type { Member, Sign } from "../tables.ts";
 
 export type LastHeard = {

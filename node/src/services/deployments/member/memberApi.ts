@@ -3,13 +3,14 @@ import { reasonOf } from "../../../errors.ts";
 import { type At, type Served, z } from "../../../framework/service.ts";
 import { sortedJson } from "../../typedCall.ts";
 import { knownIn } from "../changes.ts";
-import { replicasOf } from "../placement.ts";
-import { type books, nameOf } from "../tables.ts";
+import { type books, nameOf, replicasOf } from "../tables.ts";
 import { containerOf } from "../views.ts";
 import { templateHash } from "./containerConfig.ts";
 import { findContainer, listContainers, logsOf, type WorkloadHost } from "./containers.ts";
 import { findWorkloadHost } from "./findWorkloadHost.ts";
 import { digestsOf } from "./image.ts";
+import { outputOf, timeShape } from "./output.ts";
+import { type Usage, usageAt } from "./usage.ts";
 
 type MemberContext = At<typeof books>;
 type Named = Served<{ readonly name: string }>;
@@ -19,6 +20,12 @@ const nonceShape = /^([0-9a-f]{2}){0,32}$/;
 
 const question = z.union([
   z.strictObject({ logs: z.string(), tail: z.int().min(1).max(tailMax) }),
+  z.strictObject({
+    output: z.string(),
+    tail: z.int().min(1).max(tailMax),
+    after: z.string().regex(timeShape).nullable(),
+  }),
+  z.strictObject({ usage: z.string() }),
   z.strictObject({ name: z.string(), nonce: z.string().regex(nonceShape) }),
 ]);
 type Question = z.output<typeof question>;
@@ -47,11 +54,8 @@ export async function containersAt(
   return Response.json(replicas.filter(({ member }) => isWanted(member)));
 }
 
-/** Returns the output of all replicas as one text, each below a header with its name. */
-export async function logsFrom(
-  { params, request, refuse }: Named,
-  at: MemberContext,
-): Promise<Response> {
+/** Reads `tail` and `replica` of the query. */
+function linesWanted({ params, request, refuse }: Named, at: MemberContext) {
   const { searchParams } = new URL(request.url);
   const tail = Number(searchParams.get("tail") ?? 100);
   if (!Number.isInteger(tail) || tail < 1 || tail > tailMax) {
@@ -63,6 +67,12 @@ export async function logsFrom(
     const detail = `replica: expected one that GET /api/v1/deployments/${params.name} lists`;
     refuse(404, "replica.unknown", { detail, replica: one });
   }
+  return { tail, replicas };
+}
+
+/** Returns the output of all replicas as one text, each below a header with its name. */
+export async function logsFrom(asked: Named, at: MemberContext): Promise<Response> {
+  const { tail, replicas } = linesWanted(asked, at);
   const texts = replicas.map(async ({ id, member, deployment }) => {
     const question = { logs: `${deployment}/${id}`, tail };
     const text = await ask(at, member, question).catch(
@@ -72,6 +82,52 @@ export async function logsFrom(
   });
   const headers = { "content-type": "text/plain; charset=utf-8" };
   return new Response((await Promise.all(texts)).join("\n"), { headers });
+}
+
+/** Returns what one replica has printed since the client's last call. So a node keeps nothing for a follower. */
+export async function outputFrom(asked: Named, at: MemberContext): Promise<Response> {
+  const { tail, replicas } = linesWanted(asked, at);
+  const { searchParams } = new URL(asked.request.url);
+  const [replica] = replicas;
+  if (replica === undefined || !searchParams.has("replica")) {
+    return asked.refuse(400, "request.invalid", { detail: "replica: expected a replica's id" });
+  }
+  const after = searchParams.get("after");
+  if (after !== null && (!timeShape.test(after) || !(Date.parse(after) >= 0))) {
+    asked.refuse(400, "request.invalid", { detail: "after: expected `until` of the last answer" });
+  }
+  const question = { output: `${replica.deployment}/${replica.id}`, tail, after };
+  const answer = await ask(at, replica.member, question).catch((error: unknown) =>
+    JSON.stringify({ text: "", until: after, problem: reasonOf(error) }),
+  );
+  return new Response(answer, { headers: { "content-type": "application/json" } });
+}
+
+export type ReplicaUsage = Pick<
+  ReturnType<typeof containerOf>,
+  "id" | "slot" | "member" | "endpoint" | "resources"
+> & {
+  /** null if it was not measured, and then `problem` says why. */
+  readonly used: Usage | null;
+  readonly problem: string | null;
+};
+
+export async function usageOf(asked: Named, at: MemberContext): Promise<Response> {
+  const byMember = Map.groupBy(replicasAt(at, asked), ({ member }) => member);
+  const answers = [...byMember].map(async ([member, replicas]) => {
+    const measured = await ask(at, member, { usage: asked.params.name }).then(
+      (text) => JSON.parse(text) as Record<string, Usage>,
+      reasonOf,
+    );
+    return replicas.map((replica): ReplicaUsage => {
+      const { deployment, id, slot, endpoint, resources } = at.read((c) => containerOf(c, replica));
+      const shown = { id, slot, member, endpoint, resources };
+      if (typeof measured === "string") return { ...shown, used: null, problem: measured };
+      const used = measured[`${deployment}/${id}`] ?? null;
+      return { ...shown, used, problem: used === null ? "it does not run" : null };
+    });
+  });
+  return Response.json((await Promise.all(answers)).flat());
 }
 
 /** A replica can print what looks like another one's header. Such lines are indented. */
@@ -113,11 +169,9 @@ export async function answerOf(
 ): Promise<Uint8Array> {
   const wanted = question.parse(JSON.parse(Buffer.from(request).toString("utf8")));
   const workloadHost = socket === null ? null : (await findWorkloadHost(socket, at)).workloadHost;
-  if ("logs" in wanted) {
+  if (!("nonce" in wanted)) {
     if (workloadHost === null) throw new Error("this member has no container engine");
-    const container = await findContainer(workloadHost, wanted.logs);
-    if (container === null) throw new Error("there is no container yet, or none any more");
-    return Buffer.from(await logsOf(workloadHost, container.id, wanted.tail));
+    return Buffer.from(await askEngine(workloadHost, wanted));
   }
   const runs = workloadHost === null ? [] : await runsOn(workloadHost);
   const { member, chain } = at;
@@ -125,6 +179,14 @@ export async function answerOf(
   const deployment = await wantedNow(at, wanted.name);
   const text = sortedJson({ chainId, contract, member, nonce: wanted.nonce, deployment, runs });
   return Buffer.from(JSON.stringify({ ...(await at.quote(text)), text }));
+}
+
+async function askEngine(host: WorkloadHost, wanted: Exclude<Question, { nonce: string }>) {
+  if ("usage" in wanted) return JSON.stringify(await usageAt(host, wanted.usage));
+  const container = await findContainer(host, "logs" in wanted ? wanted.logs : wanted.output);
+  if (container === null) throw new Error("there is no container yet, or none any more");
+  if ("logs" in wanted) return logsOf(host, container.id, wanted.tail);
+  return JSON.stringify(await outputOf(host, container.id, wanted));
 }
 
 async function runsOn(workloadHost: WorkloadHost): Promise<readonly object[]> {

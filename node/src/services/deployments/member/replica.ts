@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { reasonOf } from "../../../errors.ts";
 import { isDone } from "../rollout.ts";
-import type { Deployment, Replica, State } from "../tables.ts";
+import type { Deployment, Replica, State, Volume } from "../tables.ts";
 import { expectFree } from "../urls.ts";
 import type { Boot } from "./boot.ts";
 import {
@@ -23,6 +23,7 @@ import {
 import { EngineError } from "./engine.ts";
 import { bringImage } from "./image.ts";
 import type { Guarded } from "./startGuard.ts";
+import { mountVolumes } from "./volumes.ts";
 import { type ReplicaReport, watch } from "./watch.ts";
 import { type Asking, openWorkloadSocket, type WorkloadSocket } from "./workloadSocket.ts";
 
@@ -39,6 +40,8 @@ export type Keeping = {
   readonly boot: Pick<Boot, "begins">;
   /** Returns the replica's present row. */
   readonly lookAt: (place: string) => Replica | undefined;
+  /** Returns the present rows of its volumes. */
+  readonly volumesOf: (replica: Replica) => readonly Volume[];
 };
 
 export type Keeper = {
@@ -68,7 +71,8 @@ type Life = Keeping & {
 
 /** Time for clients to notice that it stops. */
 const drainMs = 2_000;
-const endSeconds = 10;
+/** Time for a container to end by itself. */
+const endSecondsOf = ({ stopGraceMs = 10_000 }: Replica): number => Math.ceil(stopGraceMs / 1_000);
 /** Interval between attempts while the engine does not answer. */
 const awayMs = 2_000;
 const backoff = { firstMs: 1_000, mostMs: 60_000 } as const;
@@ -125,7 +129,7 @@ export function keepReplica(
     const hasClients = reported.state === "healthy" && reported.urls.length > 0;
     life.say("stopping", { reason: why });
     if (hasClients && !isHurried) await pause(drainMs);
-    await clear(life, socket, () => (isHurried ? 0 : endSeconds));
+    await clear(life, socket, () => (isHurried ? 0 : endSecondsOf(replica)));
     isGone = true;
   }
 
@@ -237,7 +241,7 @@ async function runOnce(life: Life, deployment: Deployment, isFirst: boolean) {
   const { id } = container;
   const health = isOld ? null : deployment.spec.health;
   const problem = container.isRunning ? await watch(life, health, container) : null;
-  if (problem !== null) await stopContainer(workloadHost, id, endSeconds);
+  if (problem !== null) await stopContainer(workloadHost, id, endSecondsOf(life.replica));
   const last = (await logsOf(workloadHost, id, tailLines).catch(() => "")).trim();
   const ended = await inspectContainer(workloadHost, id);
   const how = problem ?? ended?.why ?? "";
@@ -254,7 +258,8 @@ async function begin(
   const { workloadHost, place, replica, folder, signal, say, envOf, loginOf, guarded } = life;
   if (isOutdated(life, deployment)) throw new Error("its deployment has changed meanwhile");
   expectFree(workloadHost.endpoint, replica.published, life.addresses());
-  if (old !== null) await removeContainer(workloadHost, old.id, old.isRunning ? endSeconds : 0);
+  if (old !== null)
+    await removeContainer(workloadHost, old.id, old.isRunning ? endSecondsOf(replica) : 0);
   const { spec: template, image: known } = deployment;
   const image = known ?? template.image;
   const volumes = await bringImage(workloadHost.engine, image, () => {
@@ -263,12 +268,14 @@ async function begin(
   });
   say("starting");
   const env = await envOf(deployment);
+  const mounts = await mountVolumes(workloadHost, template, life.volumesOf(replica));
   signal.throwIfAborted();
   const id = await makeContainer(workloadHost, {
     place,
     template,
     image,
     volumes,
+    mounts,
     env,
     folder,
     aloneMsMax: replica.stopAfterDisconnectMs,

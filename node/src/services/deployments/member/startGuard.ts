@@ -6,7 +6,7 @@ import { join, resolve } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { makeFolder } from "../../../folder.ts";
 import type { Replica } from "../tables.ts";
-import type { WorkloadHost } from "./containers.ts";
+import { createNamed, outsideCompose, type WorkloadHost } from "./containers.ts";
 import type { Engine } from "./engine.ts";
 import { guardLabel, guardSocket, nowMs, program, removeGuards, role, unusedMs } from "./guard.ts";
 import type { Own } from "./machine.ts";
@@ -102,7 +102,7 @@ async function start({ engine, machine, label }: WorkloadHost, needs: Needs): Pr
     Entrypoint: [process.execPath],
     WorkingDir: folder,
     Cmd: [...flags, program, role, socket, label, String(heardAtMs())],
-    Labels: { [guardLabel]: label },
+    Labels: { ...outsideCompose, [guardLabel]: label },
     Healthcheck: { Test: ["NONE"] },
     HostConfig: {
       RestartPolicy: { Name: "on-failure" },
@@ -121,8 +121,8 @@ async function start({ engine, machine, label }: WorkloadHost, needs: Needs): Pr
   };
   // Removes a guard that hangs, or could not be started.
   await removeGuards(engine, label);
-  const { Id } = await engine.json<{ Id: string }>("POST", "/containers/create", { body });
-  await engine.bytes("POST", `/containers/${Id}/start`);
+  const id = await createNamed({ engine, label }, "dstack-cluster-guard", body);
+  await engine.bytes("POST", `/containers/${id}/start`);
 }
 
 /** The end of a tar archive, and so an empty archive. */

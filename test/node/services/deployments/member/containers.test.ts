@@ -38,7 +38,14 @@ function hostOfOne(taken?: string): WorkloadHost & { nameOf: () => string | unde
   } as unknown as ReturnType<typeof hostOfOne>;
 }
 
-const making = { place: "web/9-0", aloneMsMax: null, volumes: [], env: {}, folder: "/" };
+const making = {
+  place: "web/9-0",
+  aloneMsMax: null,
+  volumes: [],
+  mounts: [],
+  env: {},
+  folder: "/",
+};
 
 test("a container says by which template it was made", async () => {
   const workloadHost = hostOfOne();

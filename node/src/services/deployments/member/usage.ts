@@ -1,0 +1,49 @@
+/** How much processor and memory containers use, as their engine measures it. */
+import { listContainers, type WorkloadHost } from "./containers.ts";
+import { unless } from "./networks.ts";
+
+export type Usage = { readonly cpu: number; readonly memoryMb: number };
+
+type Sample = { readonly cpu_usage: { readonly total_usage: number } };
+export type Stats = {
+  /** The times of the two samples, which the engine takes a second apart. */
+  readonly read: string;
+  readonly preread: string;
+  /** Processor time so far, in nanoseconds. */
+  readonly cpu_stats: Sample;
+  readonly precpu_stats: Sample;
+  readonly memory_stats: {
+    /** Absent once the container has ended. */
+    readonly usage?: number;
+    /** The first name is of cgroup v1, the second of v2. */
+    readonly stats?: { readonly total_inactive_file?: number; readonly inactive_file?: number };
+  };
+};
+
+/** @returns the running replicas of a deployment at this member, by `NAME/ID` */
+export async function usageAt(host: WorkloadHost, name: string): Promise<Record<string, Usage>> {
+  const running = [...(await listContainers(host))].filter(
+    ([place, { isRunning }]) => isRunning && place.startsWith(`${name}/`),
+  );
+  const measured = running.map(async ([place, { id }]) => {
+    const stats = await host.engine
+      .json<Stats | null>("GET", `/containers/${id}/stats`, { query: { stream: "0" } })
+      .catch(unless(404));
+    const usage = stats && usageIn(stats);
+    return usage === null ? [] : [[place, usage] as const];
+  });
+  return Object.fromEntries((await Promise.all(measured)).flat());
+}
+
+/** Cached files that the kernel would drop first do not count. @returns null if the container has ended */
+export function usageIn(stats: Stats): Usage | null {
+  const { usage, stats: kinds } = stats.memory_stats;
+  const elapsedMs = Date.parse(stats.read) - Date.parse(stats.preread);
+  if (usage === undefined || !(elapsedMs > 0)) return null;
+  const cached = kinds?.total_inactive_file ?? kinds?.inactive_file ?? 0;
+  const workedNs = stats.cpu_stats.cpu_usage.total_usage - stats.precpu_stats.cpu_usage.total_usage;
+  return {
+    cpu: Math.round(workedNs / elapsedMs / 1_000) / 1_000,
+    memoryMb: Math.round(((usage - cached) / 2 ** 20) * 10) / 10,
+  };
+}

@@ -1,0 +1,263 @@
+/**
+ * Turns the output of `docker compose config --format json` into deployments, one for each service. Compose has
+ * filled in variables and written every short form out. A key that has no equivalent here is refused by its name.
+ */
+import { z } from "zod";
+import { capabilities } from "../../../node/src/services/deployments/spec.ts";
+import { UsageError } from "../../lib/command.ts";
+import type { SpecInput } from "./wanted.ts";
+
+/** The fields of a deployment that a Compose file decides, besides its image and some of its policy. */
+export const composeFields: readonly string[] = [
+  "replicas",
+  "command",
+  "entrypoint",
+  "env",
+  "ports",
+  "egress",
+  "resources",
+  "writable",
+  "executable",
+  "volumes",
+  "capabilities",
+  "health",
+] satisfies readonly (keyof SpecInput)[];
+
+const unsupported = "not supported";
+
+/** Like `z.strictObject`, but it takes Compose's `x-` keys, which mean nothing. */
+function only<Shape extends z.ZodRawShape>(shape: Shape) {
+  const withoutExtensions = (given: unknown) =>
+    given instanceof Object && !Array.isArray(given)
+      ? Object.fromEntries(Object.entries(given).filter(([key]) => !key.startsWith("x-")))
+      : given;
+  return z.preprocess(withoutExtensions, z.strictObject(shape).partial());
+}
+
+function oneOf<const Value extends string | boolean>(...values: readonly Value[]) {
+  return z.literal(values, { error: `${unsupported}, except for ${values.join(", ")}` });
+}
+
+/** Compose's output doubles each dollar sign, so that it can be read again. */
+const text = z.string().transform((given) => given.replaceAll("$$", () => "$"));
+const amount = z.union([z.number(), z.string().regex(/^\d+(\.\d+)?$/)]).transform(Number);
+const unitMs: Readonly<Record<string, number>> = { h: 3_600_000, m: 60_000, s: 1_000, ms: 1 };
+const durationMs = z
+  .string()
+  .regex(/^(\d+(\.\d+)?(h|ms|m|s))+$/, "expected a duration, such as 1m30s")
+  .transform((given) => {
+    const parts = [...given.matchAll(/([\d.]+)([a-z]+)/g)];
+    return Math.round(
+      parts.reduce((sum, [, n, unit = ""]) => sum + Number(n) * (unitMs[unit] ?? 0), 0),
+    );
+  });
+const capabilityNames = z.array(
+  z.string().transform((name) => name.toUpperCase().replace(/^CAP_/, "")),
+);
+
+const service = only({
+  image: z.string(),
+  command: z.array(text).nullable(),
+  entrypoint: z.array(text).min(1, "an empty one is not supported").nullable(),
+  environment: z.record(z.string(), text.nullable()),
+  ports: z.array(
+    only({
+      target: z.int(),
+      published: z
+        .union([z.int(), z.string()])
+        .refine((port) => /^\d+$/.test(`${port}`), "expected one port"),
+      protocol: oneOf("tcp"),
+      mode: oneOf("ingress", "host"),
+    }),
+  ),
+  volumes: z.array(
+    only({
+      type: oneOf("volume", "tmpfs"),
+      source: z.string(),
+      target: text,
+      volume: only({}),
+    }).refine(
+      ({ type, source }) => type !== "volume" || source !== undefined,
+      "a volume without a name is not supported",
+    ),
+  ),
+  tmpfs: z.array(
+    text.refine(
+      (path) => /^[^:]*(:exec)?$/.test(path),
+      "options are not supported, except for exec",
+    ),
+  ),
+  healthcheck: only({
+    test: z.array(text),
+    interval: durationMs,
+    timeout: durationMs,
+    retries: z.int(),
+    start_period: durationMs,
+    disable: z.boolean(),
+  }).refine(
+    ({ test, disable }) => disable === true || test !== undefined,
+    "expected a test: the image's own is not run",
+  ),
+  deploy: only({
+    replicas: z.int(),
+    mode: oneOf("replicated"),
+    placement: only({}),
+    resources: only({ limits: only({ cpus: amount, memory: amount }) }),
+  }),
+  scale: z.int(),
+  cpus: amount,
+  mem_limit: amount,
+  cap_add: capabilityNames,
+  cap_drop: capabilityNames,
+  restart: oneOf("no", "always", "unless-stopped", "on-failure"),
+  stop_grace_period: durationMs,
+  depends_on: z.record(
+    z.string(),
+    only({ condition: oneOf("service_started", "service_healthy"), required: z.boolean() }),
+  ),
+  networks: only({ default: only({}).nullable() }),
+  network_mode: oneOf("none"),
+  // Every replica has these.
+  init: oneOf(true),
+  read_only: oneOf(true),
+  security_opt: z.array(oneOf("no-new-privileges", "no-new-privileges:true")),
+});
+type Service = z.output<typeof service>;
+
+const project = only({
+  name: z.string(),
+  services: z.record(z.string(), service),
+  volumes: z.record(z.string(), only({ name: z.string() }).nullable()),
+  networks: only({ default: only({ name: z.string(), ipam: only({}) }).nullable() }),
+});
+
+/**
+ * @returns the services, each after those that it depends on
+ * @throws UsageError that names everything that is not supported
+ */
+export function deploymentsIn(content: unknown): readonly (SpecInput & { name: string })[] {
+  const read = project.safeParse(content);
+  if (!read.success) throw refusal(read.error.issues.flatMap(linesOf));
+  const services = new Map(Object.entries(read.data.services ?? {}));
+  const problems = [...problemsAmong(services)];
+  if (problems.length > 0) throw refusal(problems);
+  return inOrder(services).map(([name, each]) => ({ name, ...specOf(each) }));
+}
+
+function refusal(problems: readonly string[]): UsageError {
+  const head = "nothing was changed, because this Compose file cannot run as it is written:";
+  return new UsageError([head, ...problems].join("\n  "));
+}
+
+function linesOf(issue: z.core.$ZodIssue): readonly string[] {
+  return issue.code === "unrecognized_keys"
+    ? issue.keys.map((key) => `${[...issue.path, key].join(".")}: ${unsupported}`)
+    : [`${issue.path.join(".")}: ${issue.message}`];
+}
+
+function* problemsAmong(services: ReadonlyMap<string, Service>) {
+  if (services.size === 0) yield "services: expected at least one";
+  const users = new Map<string, string>();
+  for (const [name, each] of services) {
+    if (each.image === undefined) yield `services.${name}.image: expected one`;
+    for (const volume of volumesOf(each)) {
+      const other = users.get(volume.name) ?? name;
+      if (other !== name) {
+        yield `services.${name}.volumes: sharing ${volume.name} with ${other} is ${unsupported}`;
+      }
+      users.set(volume.name, other);
+    }
+  }
+}
+
+function inOrder(services: ReadonlyMap<string, Service>): readonly [string, Service][] {
+  const left = new Map(services);
+  const ordered: [string, Service][] = [];
+  while (left.size > 0) {
+    const next = [...left].find(([, { depends_on = {} }]) =>
+      Object.keys(depends_on).every((name) => !left.has(name)),
+    );
+    if (next === undefined)
+      throw refusal([`depends_on: ${[...left.keys()].join(", ")} wait in a circle`]);
+    ordered.push(next);
+    left.delete(next[0]);
+  }
+  return ordered;
+}
+
+/** It has only the fields that the service needs, so that older members can read what they could before. */
+function specOf(given: Service): SpecInput {
+  const {
+    image = "",
+    command,
+    entrypoint,
+    environment = {},
+    ports = [],
+    restart = "always",
+  } = given;
+  const { deploy, tmpfs = [], stop_grace_period: stopGraceMs } = given;
+  const replicas = deploy?.replicas ?? given.scale;
+  const { cpus: cpu = given.cpus, memory = given.mem_limit } = deploy?.resources?.limits ?? {};
+  const volumes = volumesOf(given);
+  const executable = tmpfs.flatMap((path) => /^(.*):exec$/.exec(path)?.[1] ?? []);
+  const restarts = {
+    no: "never",
+    always: "always",
+    "unless-stopped": "always",
+    "on-failure": "on-failure",
+  } as const;
+  return {
+    image,
+    ...(replicas !== undefined && { replicas }),
+    command: command ?? [],
+    ...(entrypoint && { entrypoint }),
+    // A variable without a value is one that was not set where Compose ran.
+    env: Object.fromEntries(
+      Object.entries(environment).filter((pair): pair is [string, string] => pair[1] !== null),
+    ),
+    ports: ports.map(({ target = 0, published }) => ({
+      port: target,
+      published: Number(published) || null,
+    })),
+    egress: given.network_mode !== "none",
+    resources: {
+      ...(cpu && { cpu }),
+      ...(memory && { memoryMb: Math.ceil(memory / 2 ** 20) }),
+    },
+    writable: [
+      ...tmpfs.filter((path) => !path.includes(":")),
+      ...(given.volumes ?? []).flatMap(({ type, target = "" }) => (type === "tmpfs" ? target : [])),
+    ],
+    ...(executable.length > 0 && { executable }),
+    ...(volumes.length > 0 && { volumes }),
+    capabilities: capabilitiesOf(given),
+    health: healthOf(given),
+    policy: { restart: restarts[restart], ...(stopGraceMs !== undefined && { stopGraceMs }) },
+  };
+}
+
+function volumesOf({ volumes = [] }: Service) {
+  return volumes.flatMap(({ type, source = "", target = "" }) =>
+    type === "volume" ? { name: source, path: target } : [],
+  );
+}
+
+/** Docker gives a container all those that a replica may have. The service refuses any other that is added. */
+function capabilitiesOf({ cap_add = [], cap_drop = [] }: Service) {
+  const kept = capabilities.filter((name) => !cap_drop.includes("ALL") && !cap_drop.includes(name));
+  return [...new Set([...kept, ...cap_add])] as (typeof capabilities)[number][];
+}
+
+function healthOf({ healthcheck = {} }: Service): NonNullable<SpecInput["health"]> | null {
+  const { test: [kind, ...words] = ["NONE"], disable, interval, timeout, retries } = healthcheck;
+  const { start_period: startMs } = healthcheck;
+  if (disable === true || kind === "NONE") return null;
+  return {
+    kind: "exec",
+    command: kind === "CMD-SHELL" ? ["/bin/sh", "-c", words.join(" ")] : words,
+    ...(interval && { everyMs: interval }),
+    ...(timeout && { timeoutMs: timeout }),
+    ...(retries && { failuresMax: retries }),
+    ...(startMs !== undefined && { startMs }),
+  };
+}

@@ -1,0 +1,45 @@
+/** Compares what a deployment is to run with what it runs. */
+import { isDeepStrictEqual } from "node:util";
+import { type DeploymentSpec, groups } from "../../../node/src/services/deployments/spec.ts";
+
+/** `from` and `to` are absent where the field is. */
+export type Difference = { readonly field: string; readonly from?: unknown; readonly to?: unknown };
+
+const nested: readonly string[] = [...groups, "env", "health"];
+const sealed = ["sealedEnv", "registryAuth"];
+
+export function differences(before: DeploymentSpec, after: DeploymentSpec): readonly Difference[] {
+  const [old, anew] = [flat(before), flat(after)];
+  return [...new Set([...old.keys(), ...anew.keys()])].flatMap((field) => {
+    const [from, to] = [old.get(field), anew.get(field)];
+    if (isDeepStrictEqual(from, to)) return [];
+    // Sealed texts are long, and tell nothing.
+    return sealed.includes(field)
+      ? { field, from: from && "sealed", to: to && "sealed anew" }
+      : { field, from, to };
+  });
+}
+
+/** Fields by names such as `resources.cpu`. */
+function flat(spec: DeploymentSpec): ReadonlyMap<string, unknown> {
+  return new Map(
+    Object.entries(spec).flatMap(([field, value]): [string, unknown][] =>
+      nested.includes(field)
+        ? Object.entries(value ?? {}).map(([inner, each]) => [`${field}.${inner}`, each])
+        : [[field, value ?? undefined]],
+    ),
+  );
+}
+
+/** @param changes null if no deployment has that name */
+export function diffText(name: string, changes: readonly Difference[] | null): string {
+  if (changes === null) return `${name} is new.`;
+  if (changes.length === 0) return `${name} has these settings already.`;
+  const line = (sign: string, field: string, value: unknown) =>
+    value === undefined ? [] : [`${sign} ${field}: ${JSON.stringify(value)}`];
+  const lines = changes.flatMap(({ field, from, to }) => [
+    ...line("-", field, from),
+    ...line("+", field, to),
+  ]);
+  return [`${name} changes:`, ...lines].join("\n");
+}

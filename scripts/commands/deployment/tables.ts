@@ -1,0 +1,94 @@
+/** The tables of `deployment members`, `versions`, `volumes` and `stats`. */
+import type { MemberStatus } from "../../../node/src/runtime/service.ts";
+import type { ReplicaUsage } from "../../../node/src/services/deployments/member/memberApi.ts";
+import { columns } from "../../lib/columns.ts";
+import type { Cluster } from "./open.ts";
+import { imageOf, stateOf } from "./show.ts";
+import { memberName } from "./wait.ts";
+
+/** Every member of the contract, with its room and its containers. */
+export async function membersOf({ call, text }: Pick<Cluster, "call" | "text">) {
+  const [listed, machines, deployments] = await Promise.all([
+    text("/members").then((json) => JSON.parse(json) as readonly MemberStatus[]),
+    call("GET /api/v1/machines"),
+    call("GET /api/v1/deployments"),
+  ]);
+  const members = listed.map(({ slot, wallet: member, endpoint, role, attestation }) => {
+    const containers = deployments.flatMap(({ name, spec, replicas }) =>
+      replicas
+        .filter((replica) => replica.member === member)
+        .map((replica) => ({ deployment: name, id: replica.id, state: stateOf(replica, spec) })),
+    );
+    const machine = machines.find((each) => each.member === member) ?? null;
+    return { slot, member, endpoint, role, attestation, machine, containers };
+  });
+  const rows = members.map((each) => [
+    memberName(each),
+    each.role ?? "unknown",
+    each.attestation,
+    roomOf(each.machine),
+    each.containers.map(({ deployment, id, state }) => `${deployment} ${id}: ${state}`).join("; "),
+  ]);
+  const head = ["member", "role", "attestation", "free", "containers"];
+  const waiting = deployments.flatMap(({ name, waiting }) =>
+    waiting === null ? [] : `${name} waits: ${waiting}`,
+  );
+  return { document: { members }, text: [...columns([head, ...rows]), ...waiting].join("\n") };
+}
+
+type Amounts = { readonly cpu: number; readonly memoryMb: number };
+type Machine = {
+  readonly capacity: Amounts | null;
+  readonly used: Amounts;
+  readonly reason: string | null;
+  readonly sealed: boolean;
+  readonly lost: boolean;
+};
+
+/** @param machine null if the member has never reported: without an engine it does only once something is to run */
+function roomOf(machine: Machine | null): string {
+  if (machine === null) return "it has reported no container engine";
+  const { capacity, used, reason, sealed, lost } = machine;
+  if (lost) return "it is out of touch";
+  if (capacity === null) return sealed ? "sealed" : (reason ?? "nothing");
+  const free = (resource: keyof Amounts) =>
+    `${Math.round(Math.max(0, capacity[resource] - used[resource]) * 100) / 100} of ${capacity[resource]}`;
+  return `${free("cpu")} CPUs, ${free("memoryMb")} MB`;
+}
+
+export async function versionsOf({ call }: Cluster, name: string) {
+  const versions = await call("GET /api/v1/deployments/:name/versions", { params: { name } });
+  const rows = versions.map(({ number, current, changedMs, by, spec, image }) => [
+    current ? `${number}, runs now` : `${number}`,
+    changedMs === null ? "" : new Date(changedMs).toISOString(),
+    by ?? "",
+    imageOf({ spec, image }),
+  ]);
+  const table = columns([["version", "asked for", "by", "image"], ...rows]).join("\n");
+  const text = rows.length === 0 ? `No version of ${name} was healthy yet.` : table;
+  return { document: { versions }, text };
+}
+
+export async function volumesOf({ call }: Cluster) {
+  const volumes = await call("GET /api/v1/volumes");
+  const rows = volumes.map((volume) => {
+    const { deployment, id, wanted, replica } = volume;
+    const use = replica === null ? "unused" : `used by ${replica}`;
+    return [deployment, id, memberName(volume), wanted ? use : "to be deleted"];
+  });
+  const table = columns([["deployment", "volume", "member", ""], ...rows]).join("\n");
+  return { document: { volumes }, text: rows.length === 0 ? "There are no volumes." : table };
+}
+
+export async function statsOf({ text }: Cluster, name: string) {
+  const path = `/api/v1/deployments/${encodeURIComponent(name)}/usage`;
+  const replicas = JSON.parse(await text(path)) as readonly ReplicaUsage[];
+  const rows = replicas.map((replica) => {
+    const { id, used, resources, problem } = replica;
+    const share = (resource: keyof Amounts) =>
+      `${used?.[resource] ?? "?"} of ${resources[resource]}`;
+    return [id, memberName(replica), share("cpu"), share("memoryMb"), problem ?? ""];
+  });
+  const head = ["replica", "member", "CPUs", "memory in MB", ""];
+  return { document: { replicas }, text: columns([head, ...rows]).join("\n") };
+}

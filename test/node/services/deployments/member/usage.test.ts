@@ -1,0 +1,18 @@
+import { expect, test } from "vitest";
+import { usageIn } from "../../../../../node/src/services/deployments/member/usage.ts";
+
+const samples = {
+  preread: "2026-01-01T00:00:00Z",
+  read: "2026-01-01T00:00:02Z",
+  precpu_stats: { cpu_usage: { total_usage: 7e9 } },
+  cpu_stats: { cpu_usage: { total_usage: 7.5e9 } },
+};
+
+test("use is processor time by the clock, and memory without cached files", () => {
+  const memory = { usage: 30 * 2 ** 20, stats: { inactive_file: 10 * 2 ** 20 } };
+  expect(usageIn({ ...samples, memory_stats: memory })).toEqual({ cpu: 0.25, memoryMb: 20 });
+});
+
+test("a container that has ended has no figures", () => {
+  expect(usageIn({ ...samples, memory_stats: {} })).toBeNull();
+});

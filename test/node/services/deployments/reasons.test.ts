@@ -1,0 +1,78 @@
+/** What users are told about where replicas run, and why some do not. */
+import { expect, test } from "vitest";
+import { deployments } from "../../../../node/src/services/deployments/index.ts";
+import { createFleet, image } from "./fleet.ts";
+
+function watched() {
+  const fleet = createFleet();
+  return { ...fleet, shown: async () => (await fleet.call("GET /api/v1/deployments/:name")).body };
+}
+
+test("a tag that no member can look up says so, until one has an engine", async () => {
+  const { call, say, members, shown } = watched();
+  await call("POST /deploy", { image: "web:1" });
+  await say({ capacity: null, reason: "it has no container engine (DOCKER_SOCKET)" });
+  expect((await shown()).waiting).toBe("no member can: it has no container engine (DOCKER_SOCKET)");
+  await say({}, members.slice(0, 1));
+  expect((await shown()).waiting).toBeNull();
+});
+
+test("a replica without room is told what it needs, and what is free where", async () => {
+  const { call, say, shown } = watched();
+  await say();
+  await call("POST /deploy", { image, replicas: 4, resources: { cpu: 2.5 } });
+  expect((await shown()).waiting).toContain(
+    "no room for 1 more: each needs 2.5 CPUs and 256 MB; free are 1.5 CPUs and 3840 MB at slot ",
+  );
+});
+
+test("a unique replica at a silent member is shown as silent, and loses its URL when it must have stopped", async () => {
+  const { call, say, miss, replicas, shown } = watched();
+  await say();
+  await call("POST /deploy", { image, policy: { atMostOnce: true } });
+  const [{ id, member } = { id: "", member: "" }] = replicas();
+  const urls = [{ port: 80, url: "http://a:1" }];
+  const report = { state: "healthy", reason: null, exitCode: null, restarts: 0, urls } as const;
+  await say({ replicas: { [`web/${id}`]: report } }, [member]);
+  await miss(member, 12_000);
+  const reason = "its member has been silent for 12 s; it starts elsewhere after 50 s";
+  expect(await shown()).toMatchObject({
+    healthy: 0,
+    urls: ["http://a:1"],
+    replicas: [{ state: "silent", reason }],
+  });
+  await miss(member, 30_000);
+  expect(await shown()).toMatchObject({ urls: [], replicas: [{ state: "silent", urls: [] }] });
+});
+
+test.each([
+  [null, "spread: ", 2],
+  ["binpack", "binpack: ", 1],
+  ["pareto", "pareto: ", 2],
+])(
+  "the operator's strategy %s places them, and each replica says so",
+  async (strategy, why, memberCount) => {
+    const { call, say, replicas } = watched();
+    await say();
+    await call("POST /strategy", { jobs: null, containers: strategy });
+    for (const name of ["web", "shop"]) await call("POST /deploy", { name, image });
+    const both = [...replicas("web"), ...replicas("shop")];
+    expect(both).toMatchObject(Array(2).fill({ placement: expect.stringContaining(why) }));
+    expect(new Set(both.map(({ member }) => member)).size).toBe(memberCount);
+  },
+);
+
+test("a deployment that uses nothing new is stored with exactly the fields that e48c7c7e reads", async () => {
+  const { call, cluster, members } = watched();
+  await call("POST /deploy", { image });
+  const at = cluster.at(deployments, members[0] ?? "", async () => null);
+  const spec = at.read((c) => c.deployments.get("web")?.spec);
+  expect(Object.keys(spec ?? {}).join(" ")).toBe(
+    "replicas image command env sealedEnv ports egress resources writable capabilities health registryAuth constraints spread update policy",
+  );
+  expect(Object.keys(spec?.policy ?? {})).toEqual([
+    "atMostOnce",
+    "stopAfterDisconnectMs",
+    "restart",
+  ]);
+});

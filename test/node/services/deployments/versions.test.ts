@@ -1,0 +1,76 @@
+import { expect, test } from "vitest";
+import { createFleet } from "./fleet.ts";
+
+const imageOf = (nth: number) => `web@sha256:${String(nth).padStart(64, "0")}`;
+
+async function history(healthyCount: number) {
+  const fleet = createFleet();
+  await fleet.say();
+  const settle = async (state: "healthy" | "exited") => {
+    await fleet.become(state, fleet.replicas().slice(-1));
+    await fleet.stopAsked();
+  };
+  const deploy = async (nth: number, state: "healthy" | "exited") => {
+    await fleet.call("POST /deploy", { name: "web", image: imageOf(nth) });
+    await settle(state);
+  };
+  for (let nth = 1; nth <= healthyCount; nth += 1) await deploy(nth, "healthy");
+  return {
+    ...fleet,
+    deploy,
+    settle,
+    async versions() {
+      const { body } = await fleet.call("GET /api/v1/deployments/:name/versions");
+      return body as readonly { number: number; image: string; current: boolean }[];
+    },
+    rollBackTo: (number: string) =>
+      fleet.cluster.call("POST /api/v1/deployments/:name/versions/:number/rollback", {
+        params: { name: "web", number },
+        caller: "ann",
+      }),
+  };
+}
+
+test("after the rollback of a broken version, the next one goes further back", async () => {
+  const { call, deploy, versions } = await history(2);
+  await deploy(3, "exited");
+  expect(await versions()).toMatchObject([
+    { number: 2, image: imageOf(2), current: false, by: "ann" },
+    { number: 1, image: imageOf(1), current: false },
+  ]);
+  const rollBack = async () => (await call("POST /api/v1/deployments/:name/rollback")).body;
+  expect(await rollBack()).toMatchObject({ image: imageOf(2), formerImage: imageOf(1) });
+  expect(await rollBack()).toMatchObject({ image: imageOf(1), formerImage: imageOf(2) });
+});
+
+test("any listed version can be taken, keeps its number, and replaces the running one once healthy", async () => {
+  const { cluster, replicas, settle, versions, rollBackTo } = await history(3);
+  expect(rollBackTo("1").body.image).toBe(imageOf(1));
+  await cluster.advance(0);
+  expect(replicas().map(({ state }) => state)).toEqual(["healthy", "pending"]);
+  await settle("healthy");
+  expect(replicas()).toHaveLength(1);
+  expect((await versions()).map(({ number, current }) => [number, current])).toEqual([
+    [3, false],
+    [2, false],
+    [1, true],
+  ]);
+});
+
+test("ten versions are kept, and another number is refused with those that are", async () => {
+  const { versions, rollBackTo } = await history(12);
+  expect((await versions()).map(({ number }) => number)).toEqual([12, 11, 10, 9, 8, 7, 6, 5, 4, 3]);
+  expect(rollBackTo("2")).toMatchObject({
+    status: 404,
+    body: { detail: expect.stringContaining("expected one of 3, 4,") },
+  });
+});
+
+test("scaling makes no version, and a removed deployment leaves none", async () => {
+  const { call, deploy, versions } = await history(2);
+  await call("PATCH /api/v1/deployments/:name", { replicas: 2 });
+  expect(await versions()).toHaveLength(2);
+  await call("DELETE /api/v1/deployments/:name");
+  await deploy(7, "healthy");
+  expect(await versions()).toMatchObject([{ number: 1, image: imageOf(7) }]);
+});
