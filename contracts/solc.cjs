@@ -14,11 +14,31 @@ function main(options) {
     return;
   }
   if (options.includes("--standard-json")) {
+    rememberTableEntries();
     print(require("solc").compile(readFileSync(0, "utf8")));
     return;
   }
   process.stderr.write(`expected --version or --standard-json, got: ${options.join(" ")}\n`);
   process.exitCode = 1;
+}
+
+/**
+ * The compiler is WebAssembly, and looks a function up in its table for every call that may throw.
+ * These look-ups take a third of its time unless their results are kept.
+ */
+function rememberTableEntries() {
+  const table = WebAssembly.Table.prototype;
+  const { get, set } = table;
+  // This process has one table only. A filled array stays fast, where one with holes would not.
+  const entries = new Array(65_536).fill(undefined);
+  table.get = function (index) {
+    entries[index] ??= get.call(this, index);
+    return entries[index];
+  };
+  table.set = function (index, entry) {
+    entries[index] = undefined;
+    set.call(this, index, entry);
+  };
 }
 
 /** Writes all of it before the process may end: a pipe takes a large answer in pieces. */
