@@ -38,9 +38,14 @@ export function get(url: URL | string, timeoutMs: number): Promise<Answer> {
 
 /** Like `get`, but sends a body as JSON. */
 export function put(url: URL | string, body: object, timeoutMs: number): Promise<Answer> {
-  const headers = { "content-type": "application/json" };
-  return ask(url, { method: "PUT", headers, body: JSON.stringify(body) }, timeoutMs);
+  return ask(url, { method: "PUT", headers: asJson, body: JSON.stringify(body) }, timeoutMs);
 }
+
+export function post(url: URL | string, body: object, timeoutMs: number): Promise<Answer> {
+  return ask(url, { method: "POST", headers: asJson, body: JSON.stringify(body) }, timeoutMs);
+}
+
+const asJson = { "content-type": "application/json" };
 
 type Asking = {
   readonly method: string;

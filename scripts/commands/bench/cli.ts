@@ -1,16 +1,20 @@
 /** The options of `bench`. */
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { newCommand } from "../../lib/command.ts";
+import { type Workload, workloads } from "./load/etcd/load.ts";
 
 export type BenchOptions = {
   /** Duration of each load. */
   readonly seconds: number;
   /** Seconds of puts before anything is measured. */
   readonly warmUp: number;
+  readonly loads: readonly Workload[];
   readonly connections: readonly number[];
   readonly failovers: number;
   /** Clients speak TLS with the nodes. */
   readonly tls: boolean;
+  /** Permissions are enabled, and clients send a token. */
+  readonly token: boolean;
   readonly vsEtcd: boolean;
   /** Offers the cluster this many times its capacity, instead of all else; null: not at all. */
   readonly overload: number | null;
@@ -47,6 +51,9 @@ export function command(): Command {
     )
       .argParser((text) => wholeNumber(text, 1, 600))
       .default(10),
+    new Option("--loads <list>", "which loads to run")
+      .argParser((text) => text.split(",").map(workloadNamed))
+      .default(workloads, workloads.join(",")),
     new Option(
       "--connections <list>",
       "numbers of connections to measure with, each with one call at a time",
@@ -59,6 +66,9 @@ export function command(): Command {
     new Option("--tls", "clients speak TLS, by keys that the nodes made; no failovers")
       .default(false)
       .conflicts(["failovers", "overload", "recovery"]),
+    new Option("--token", "permissions are enabled, and clients send a token; no failovers")
+      .default(false)
+      .conflicts(["failovers", "overload", "recovery"]),
     new Option("--vs-etcd", "the same on three members of etcd, in turns, three rounds").default(
       false,
     ),
@@ -66,15 +76,21 @@ export function command(): Command {
       .argParser((text) => wholeNumber(text, 2, 20))
       .preset("5")
       .default(null)
-      .conflicts(["vsEtcd", "failovers", "connections", "recovery"]),
+      .conflicts(["vsEtcd", "failovers", "loads", "connections", "recovery"]),
     new Option("--recovery [times]", "instead: lose the leader so often by kill, pause, partition")
       .argParser((text) => wholeNumber(text, 1, 100))
       .preset("5")
       .default(null)
-      .conflicts(["failovers", "connections", "seconds"]),
+      .conflicts(["failovers", "loads", "connections", "seconds"]),
   ];
   for (const option of options) bench.addOption(option);
   return bench;
+}
+
+function workloadNamed(name: string): Workload {
+  const workload = workloads.find((each) => each === name);
+  if (workload !== undefined) return workload;
+  throw new InvalidArgumentError(`Expected some of ${workloads.join(", ")}.`);
 }
 
 function wholeNumber(text: string, min: number, max: number): number {

@@ -8,9 +8,9 @@ import { createSupervisor, type Service, type Supervisor } from "../../lib/super
 import { complain } from "../../lib/terminal.ts";
 import { becomes } from "../../lib/wait.ts";
 import { findBasePort, host } from "../../testbed/cluster/ports.ts";
-import { clientsSide } from "./gateway.ts";
+import { call, clientsSide } from "./gateway.ts";
 import { openPeerNetwork, type PeerNetwork } from "./recovery/network.ts";
-import { type Member, type Subject, send } from "./subject.ts";
+import type { Member, Subject } from "./subject.ts";
 
 const memberCount = 3;
 const positions = Array.from({ length: memberCount }, (_, position) => position);
@@ -44,7 +44,7 @@ export function findEtcd(path: string | undefined): string {
 export async function startEtcd(
   program: string,
   dataDir: string,
-  { inPath }: { readonly inPath: boolean },
+  { inPath, tls = false }: { readonly inPath: boolean; readonly tls?: boolean },
 ): Promise<Subject> {
   const basePort = await findBasePort(memberCount);
   const supervisor = createSupervisor({
@@ -57,10 +57,11 @@ export async function startEtcd(
   const peerUrls = positions.map(
     (position) => `http://${host}:${network?.ports[position] ?? listensAt(position)}`,
   );
-  const services = positions.map((position) =>
-    etcdService({ program, dataDir, basePort, position, peerUrls }),
+  const scheme = tls ? "https" : "http";
+  const urls = positions.map((position) => `${scheme}://${host}:${basePort + position}`);
+  const services = urls.map((client, position) =>
+    etcdService({ program, dataDir, basePort, position, client, peerUrls }),
   );
-  const urls = positions.map((position) => `http://${host}:${basePort + position}`);
   const parts = { supervisor, services, urls, network };
   await makeFolder(dataDir);
   const members = membersOf(parts);
@@ -120,12 +121,13 @@ function etcdService(member: {
   readonly dataDir: string;
   readonly basePort: number;
   readonly position: number;
+  /** This member's URL for clients. */
+  readonly client: string;
   /** The URLs that members advertise to each other. */
   readonly peerUrls: readonly string[];
 }): Service {
-  const { program, dataDir, basePort, position, peerUrls } = member;
+  const { program, dataDir, basePort, position, client, peerUrls } = member;
   const name = names[position] ?? "";
-  const client = `http://${host}:${basePort + position}`;
   const options = {
     name,
     "data-dir": join(dataDir, name),
@@ -135,6 +137,7 @@ function etcdService(member: {
     "initial-advertise-peer-urls": peerUrls[position],
     "initial-cluster": names.map((each, index) => `${each}=${peerUrls[index]}`).join(","),
     "initial-cluster-state": "new",
+    "auto-tls": client.startsWith("https:"),
     "log-level": "error",
     logger: "zap",
   };
@@ -145,9 +148,10 @@ function etcdService(member: {
 
 /** Whether the member answers a linearizable read. */
 function serves(url: string): Promise<boolean> {
-  const body = JSON.stringify({ key: Buffer.from("any").toString("base64") });
-  const read = { url: `${url}/v3/kv/range`, method: "POST", body } as const;
-  return send(read, AbortSignal.timeout(askTimeoutMs));
+  return call(url, "kv/range", { key: Buffer.from("any").toString("base64") }, askTimeoutMs).then(
+    () => true,
+    () => false,
+  );
 }
 
 async function findLeader(urls: readonly string[]): Promise<number> {
@@ -156,16 +160,8 @@ async function findLeader(urls: readonly string[]): Promise<number> {
   return statuses.findIndex((status) => status?.header.member_id === leader);
 }
 
-async function statusOf(url: string): Promise<z.infer<typeof statusSchema> | null> {
-  try {
-    const signal = AbortSignal.timeout(askTimeoutMs);
-    const answer = await fetch(`${url}/v3/maintenance/status`, {
-      method: "POST",
-      body: "{}",
-      signal,
-    });
-    return statusSchema.parse(await answer.json());
-  } catch {
-    return null;
-  }
+function statusOf(url: string): Promise<z.infer<typeof statusSchema> | null> {
+  return call(url, "maintenance/status", {}, askTimeoutMs)
+    .then((answer) => statusSchema.parse(answer))
+    .catch(() => null);
 }

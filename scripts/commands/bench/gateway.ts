@@ -1,5 +1,6 @@
 /** etcd's JSON gateway, for calls that are made one by one: a write, and how far a member is. */
 import { z } from "zod";
+import { post } from "../../lib/get.ts";
 import type { Target } from "./subject.ts";
 
 /** JSON has 64-bit numbers as strings. */
@@ -22,8 +23,38 @@ export function clientsSide(urls: readonly string[]) {
   };
 }
 
+/**
+ * Enables permissions, with one user who may use all keys. The user is not root, whose rights are never looked up.
+ *
+ * @returns that user's token
+ */
+export async function enablePermissions(url: string): Promise<string> {
+  const user = { name: "bench", password: "bench" };
+  const allKeys = { permType: "READWRITE", key: "AA==", range_end: "AA==" };
+  await call(url, "auth/user/add", { name: "root", password: "root" });
+  await call(url, "auth/user/grant", { user: "root", role: "root" });
+  await call(url, "auth/user/add", user);
+  await call(url, "auth/role/add", { name: "bench" });
+  await call(url, "auth/role/grant", { name: "bench", perm: allKeys });
+  await call(url, "auth/user/grant", { user: "bench", role: "bench" });
+  await call(url, "auth/enable", {});
+  return z.object({ token: z.string() }).parse(await call(url, "auth/authenticate", user)).token;
+}
+
+/** @throws Error unless the call succeeds in time */
+export async function call(
+  url: string,
+  path: string,
+  request: object,
+  timeoutMs = 10_000,
+): Promise<unknown> {
+  const { status, text } = await post(`${url}/v3/${path}`, request, timeoutMs);
+  if (status !== 200) throw new Error(`${url}/v3/${path} answered ${status}: ${text}`);
+  return JSON.parse(text);
+}
+
 const key = Buffer.from("recovery").toString("base64");
 
-function target(url: string, call: string, request: object): Target {
-  return { url: `${url}/v3/${call}`, method: "POST", body: JSON.stringify(request) };
+function target(url: string, path: string, request: object): Target {
+  return { url: `${url}/v3/${path}`, method: "POST", body: JSON.stringify(request) };
 }

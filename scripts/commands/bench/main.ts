@@ -12,7 +12,7 @@ import { exitCodes, type Result } from "../../lib/command.ts";
 import { complain } from "../../lib/terminal.ts";
 import { type BenchOptions, parseBenchOptions } from "./cli.ts";
 import { findEtcd, startEtcd } from "./etcd.ts";
-import { workloads } from "./load/etcd/load.ts";
+import { enablePermissions } from "./gateway.ts";
 import { startOurs } from "./ours.ts";
 import { measureOverload } from "./overload/measure.ts";
 import { reportOverload } from "./overload/report.ts";
@@ -47,12 +47,18 @@ async function run(options: BenchOptions, dataDir: string, subjects: Subject[]):
   const etcd = options.vsEtcd ? findEtcd(pathVariable()) : null;
   await makeFolder(dataDir);
   const inPath = options.recovery !== null;
-  subjects.push(await startOurs(join(dataDir, "ours"), { inPath, tls: options.tls }));
+  const { tls } = options;
+  subjects.push(await startOurs(join(dataDir, "ours"), { inPath, tls }));
   if (options.overload !== null) return await overload(subjects[0], options);
-  if (etcd !== null) subjects.push(await startEtcd(etcd, join(dataDir, "etcd"), { inPath }));
+  if (etcd !== null) subjects.push(await startEtcd(etcd, join(dataDir, "etcd"), { inPath, tls }));
   if (options.recovery !== null) return await recovery(subjects, options.recovery, options);
-  const figures = await measureAll(subjects, options);
+  const measured = options.token ? await Promise.all(subjects.map(withToken)) : subjects;
+  const figures = await measureAll(measured, options);
   return keep(figures, options, reportOf(figures));
+}
+
+async function withToken(subject: Subject): Promise<Subject> {
+  return { ...subject, token: await enablePermissions(subject.urls[0] ?? "") };
 }
 
 async function measureAll(subjects: readonly Subject[], options: BenchOptions): Promise<Figures> {
@@ -77,7 +83,10 @@ async function measureAll(subjects: readonly Subject[], options: BenchOptions): 
       };
     }),
   );
-  const failovers = await failoversOf(subjects, options.tls ? 0 : options.failovers);
+  const failovers = await failoversOf(
+    subjects,
+    options.tls || options.token ? 0 : options.failovers,
+  );
   return { measurements, failovers, members };
 }
 
@@ -86,8 +95,8 @@ async function warmUp(subjects: readonly Subject[], { warmUp: seconds }: BenchOp
   for (const subject of subjects) await measure(subject, step);
 }
 
-function stepsOf({ connections, seconds }: BenchOptions): readonly Step[] {
-  return workloads.flatMap((workload) =>
+function stepsOf({ loads, connections, seconds }: BenchOptions): readonly Step[] {
+  return loads.flatMap((workload) =>
     connections.map((each) => ({ workload, connections: each, seconds })),
   );
 }

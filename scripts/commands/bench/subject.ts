@@ -19,6 +19,8 @@ export type Subject = {
   readonly members: readonly Member[];
   /** Where clients reach the members, in the same order. */
   readonly urls: readonly string[];
+  /** Sent with every call of a load, once permissions are enabled. */
+  readonly token?: string;
   /** Position of the member that leads. */
   leader(): Promise<number>;
   /** One durable write, sent to that member. */

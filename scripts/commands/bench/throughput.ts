@@ -21,7 +21,7 @@ export type Measurement = ClosedLoopResult &
   };
 
 export async function measure(subject: Subject, step: Step): Promise<Measurement> {
-  const { urls } = subject;
+  const urls = subject.urls.map((url) => url.replace("://", `://:${subject.token ?? ""}@`));
   const leader = await subject.leader();
   if (leader < 0) throw new Error(`${subject.name} has no leader`);
   const before = usagesOf(subject);

@@ -60,8 +60,9 @@ export function endsStream({ type, flags: bits }: Frame): boolean {
 /** Headers of one connection's requests: `first` fills the server's table, `later` refers to it. */
 export type Head = { readonly first: Buffer; readonly later: Buffer };
 
+/** @param url its password, if it has one, is sent as the token */
 export function headOf(url: URL, path: string): Head {
-  const text = (value: string) => Buffer.from([value.length, ...Buffer.from(value)]);
+  const token = url.password === "" ? [] : [Buffer.from([0x40]), text("token"), text(url.password)];
   const scheme = url.protocol === "https:" ? 0x87 : 0x86;
   const first = Buffer.concat([
     Buffer.from([0x83, scheme, 0x44]),
@@ -73,11 +74,19 @@ export function headOf(url: URL, path: string): Head {
     Buffer.from([0x40]),
     text("te"),
     text("trailers"),
+    ...token,
   ]);
-  // Indexes of the table, newest entry first, from 62 on: te, content-type, authority, path.
-  const later = Buffer.from([0x83, scheme, 0xc1, 0xc0, 0xbf, 0xbe]);
+  // Indexes of the table, newest entry first, from 62 on: the token, te, content-type, authority, path.
+  const indexes = [0xc2, 0xc1, 0xc0, 0xbf, 0xbe].slice(token.length === 0 ? 1 : 0);
+  const later = Buffer.from([0x83, scheme, ...indexes]);
   const ofHead = (block: Buffer) => frame(types.headers, flags.endHeaders, 0, block);
   return { first: ofHead(first), later: ofHead(later) };
+}
+
+/** A header's name or value, of at most 254 ASCII characters. From 127 on, its length takes a second byte. */
+function text(value: string): Buffer {
+  const length = value.length < 127 ? [value.length] : [127, value.length - 127];
+  return Buffer.from([...length, ...Buffer.from(value)]);
 }
 
 /** A gRPC message in an HTTP/2 frame. */
