@@ -1,10 +1,15 @@
 /** Commands in the form in which a leader adds them to the log. */
 
 import { raiseRequest, withStateHash } from "../../node/src/commands/clusterVersion.ts";
-import { encodeIncrement } from "../../node/src/commands/request.ts";
+import { create } from "../../node/src/commands/etcd/message.ts";
+import { putRequest } from "../../node/src/commands/etcd/schema.ts";
+import { transactionOf } from "../../node/src/commands/etcd/singlePut.ts";
+import { encode } from "../../node/src/commands/etcd/wire.ts";
+import { encodeIncrement, encodeRequest } from "../../node/src/commands/request.ts";
 import { createStateMachine, type Proposed } from "../../node/src/commands/stateMachine.ts";
 import { type Term, term } from "../../node/src/consensus/state/ids.ts";
 import { makeSalt, sha256Bytes } from "../../node/src/storage/digest.ts";
+import { bytesOf } from "../../node/src/store/bytes.ts";
 
 export const storeOptions = {
   sha256: sha256Bytes,
@@ -34,6 +39,21 @@ export function raising(firstIndex = 1, inTerm: Term = term(1)): Raise {
     const payload = payloadOf(leader.propose(encodeIncrement(by, key), place));
     return { kind: "command", payload };
   };
+}
+
+/** The first entries of a log: puts of a million bytes each. */
+export function largePuts(count: number): readonly ReturnType<Raise>[] {
+  const leader = createStateMachine(storeOptions);
+  return Array.from({ length: count }, (_, position) => {
+    const put = create(putRequest, {
+      key: bytesOf(`${position}`),
+      value: bytesOf("v".repeat(1e6)),
+    });
+    const command = transactionOf(Buffer.from(encode(putRequest, put)).toString("latin1"));
+    const request = { caller: null, idempotencyKey: null, service: "etcd/txn", command };
+    const place = { index: position + 1, term: term(1), timeMs: 1_000 };
+    return { kind: "command", payload: payloadOf(leader.propose(encodeRequest(request), place)) };
+  });
 }
 
 const first = { index: 1, term: term(1), timeMs: 1_000 };

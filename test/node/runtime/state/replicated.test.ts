@@ -11,7 +11,7 @@ import {
   createReplicated,
   type Replicated,
 } from "../../../../node/src/runtime/state/replicated.ts";
-import { raising, storeOptions, versionRaised } from "../../../support/raising.ts";
+import { largePuts, raising, storeOptions, versionRaised } from "../../../support/raising.ts";
 import { bootOf, chain, setupOf } from "../../consensus/support.ts";
 
 const mark: Body = { kind: "mark" };
@@ -198,4 +198,22 @@ test("the state is captured after few entries as well, if they are large", async
   capture();
   capture();
   await expect.poll(() => captured).toEqual([5]);
+});
+
+test("after a large snapshot the next waits for as large a log, or five times the entries", async () => {
+  const { replicated, commit } = open();
+  const heavy = new Uint8Array(8 * 1_024 * 1_024);
+  const log = entries([...largePuts(5), ...Array<Body>(16).fill(mark)]).map((entry) =>
+    entry.index === 17 ? { ...entry, bytes: heavy } : entry,
+  );
+  const captured: number[] = [];
+  commit(log.slice(0, 4));
+  for (const entry of log.slice(4)) {
+    commit([entry]);
+    replicated.capture(2, ({ index }) => captured.push(index));
+    // A capture that has begun takes some turns.
+    await replicated.copy();
+    await replicated.copy();
+  }
+  expect(captured).toEqual([5, 15, 17]);
 });
