@@ -222,12 +222,20 @@ export type MayRead = (key: Bytes, space?: SpaceName) => boolean;
  * Calls reject with a ClusterError that holds a CallFault; `receipt` also with a ReceiptFault, and `proof` with a
  * ProofFault. `command`, `proof` and a linearizable `query` answer only once the protocol allows it.
  */
+export type NodePosition = {
+  readonly contract: string | null;
+  readonly wallet: MemberId | null;
+  readonly term: number | null;
+};
+
 export type Service = {
   readonly store: StoreAccess;
   /** Sends a request to the leader. @param forward whether this node may pass it on if it does not lead */
   command(request: Request, forward: boolean): Promise<Placed>;
   query<Value>(consistency: Consistency, query: Query<Value>): Promise<Value>;
   status(): NodeStatus;
+  /** The part of the status that every answer of etcd's API carries. It is cheap to ask for. */
+  position(): NodePosition;
   members(): readonly MemberStatus[];
   /** The other members. */
   peers(): readonly PeerStatus[];

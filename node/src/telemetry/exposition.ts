@@ -83,8 +83,15 @@ type Branch<Held> = { readonly by: Map<string, Branch<Held>>; held: Held | null 
 function seriesOf<Held>({ labels: names = [] }: Described, begin: () => Held) {
   const all: (readonly [labels: string, held: Held])[] = [];
   const root: Branch<Held> = { by: new Map(), held: null };
+  /** Frequent callers pass the same object again and again. */
+  let last: { readonly labels: Labels | undefined; readonly held: Held } | null = null;
 
   function at(labels: Labels | undefined): Held {
+    if (last === null || last.labels !== labels) last = { labels, held: find(labels) };
+    return last.held;
+  }
+
+  function find(labels: Labels | undefined): Held {
     let branch = root;
     for (const name of names) {
       const value = labels?.[name] ?? "";

@@ -152,6 +152,11 @@ export function fixture(overrides: Partial<Service> = {}): Fixture {
       return service.store.read(consistency, (...store) => answer(...store, seen));
     },
     status: () => status,
+    position: () => ({
+      contract: status.chain.contract,
+      wallet: status.node.wallet,
+      term: status.term,
+    }),
     members: () => [],
     peers: () => [],
     live: () => live,

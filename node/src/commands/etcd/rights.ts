@@ -45,7 +45,7 @@ export const userPrefix = bytesOf("auth/user/");
 export const rolePrefix = bytesOf("auth/role/");
 /** Not a prefix in any store: roles given by the contract are never stored, because the contract may take them back. */
 const givenPrefix = bytesOf("auth/given/");
-const rootKey = recordKeyOf(userPrefix, rootRole);
+const rootKey = bytesOf(userPrefix + JSON.stringify(rootRole));
 
 export const isEnabled = (lookup: Lookup): boolean => lookup(enabledKey) !== null;
 
@@ -68,8 +68,8 @@ export function withOutside(
 ): Lookup {
   return (key) => {
     if (key.startsWith(givenPrefix)) {
-      const name = JSON.parse(key.slice(givenPrefix.length)) as string;
-      return bytesOf(asciiJson(contractRoles(name)));
+      const roles = contractRoles(parseJson(key.slice(givenPrefix.length)) as string);
+      return roles.length === 0 ? null : bytesOf(asciiJson(roles));
     }
     const held = lookup(key);
     if (held !== null || rootPassword === null) return held;
@@ -93,13 +93,33 @@ export function roleIn(lookup: Lookup, name: string): Role | null {
 
 function recordIn<Record>(lookup: Lookup, prefix: Bytes, name: string): Record | null {
   const held = lookup(recordKeyOf(prefix, name));
-  return held === null ? null : (JSON.parse(held) as Record);
+  return held === null ? null : (parseJson(held) as Record);
 }
+
+/**
+ * Remembers the results of a pure function for some short texts. Every call with a token needs the same few keys and
+ * records, and making them anew costs as much as a third of a put.
+ */
+function remembering<Result>(compute: (text: string) => Result): (text: string) => Result {
+  const results = new Map<string, Result>();
+  return (text) => {
+    const known = results.get(text);
+    if (known !== undefined) return known;
+    const result = compute(text);
+    if (results.size >= 1_000) results.clear();
+    if (text.length <= 2_048) results.set(text, result);
+    return result;
+  };
+}
+
+/** Callers share the results, and must not change them. */
+const parseJson = remembering((text): unknown => JSON.parse(text));
+const encodedName = remembering((name) => asciiJson(nameOf(name)));
 
 /** All roles of a user, from the store and the contract; null if there is no such user. */
 export function rolesOf(lookup: Lookup, name: string): readonly string[] | null {
   const user = userIn(lookup, name);
-  const given = JSON.parse(givenTo(lookup, name)) as readonly string[];
+  const given = parseJson(givenTo(lookup, name)) as readonly string[];
   return user === null && given.length === 0 ? null : [...(user?.roles ?? []), ...given];
 }
 
@@ -110,7 +130,7 @@ export function givenTo(lookup: Lookup, name: string): string {
 
 /** Names may contain any text. As ASCII JSON they can be used in keys. */
 export function recordKeyOf(prefix: Bytes, name: string): Bytes {
-  return bytesOf(prefix + asciiJson(nameOf(name)));
+  return bytesOf(prefix + encodedName(name));
 }
 
 /** Normalises a name: upper and lower case are the same in a wallet's address. */

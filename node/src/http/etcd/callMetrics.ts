@@ -23,7 +23,8 @@ const labelsOf = new Map(
     const [grpc_service = "", grpc_method = ""] = path.split("/");
     const streaming = asksOnce.has(path) ? "server_stream" : "bidi_stream";
     const grpc_type = Object.hasOwn(calls, path) ? "unary" : streaming;
-    return [path, { grpc_type, grpc_service, grpc_method }];
+    const labels = { grpc_type, grpc_service, grpc_method };
+    return [path, { labels, succeeded: { ...labels, grpc_code: "OK" } }];
   }),
 );
 
@@ -31,24 +32,26 @@ type Meters = { readonly count: Count; readonly observe: Observe };
 
 /** Dashboards subtract the finished calls from the started ones, so both metrics must exist from the start. */
 export function countFromZero({ count }: Pick<Meters, "count">): void {
-  for (const labels of labelsOf.values()) {
+  for (const { labels, succeeded } of labelsOf.values()) {
     count("grpc_server_started_total", labels, 0);
-    count("grpc_server_handled_total", { ...labels, grpc_code: "OK" }, 0);
+    count("grpc_server_handled_total", succeeded, 0);
   }
 }
 
 /** Counts the start of a call. @returns a function that counts its end by code; only the first time counts */
 export function countCall({ count, observe }: Meters, path: string): (code: number) => void {
-  const labels = labelsOf.get(path);
+  const known = labelsOf.get(path);
   // Not a method of etcd: otherwise anybody could create any number of labels.
-  if (labels === undefined) return () => undefined;
+  if (known === undefined) return () => undefined;
+  const { labels, succeeded } = known;
   const sinceMs = performance.now();
   let isOver = false;
   count("grpc_server_started_total", labels);
   return (code) => {
     if (isOver) return;
     isOver = true;
-    count("grpc_server_handled_total", { ...labels, grpc_code: codeNames[code] ?? "Unknown" });
+    const ended = code === 0 ? succeeded : { ...labels, grpc_code: codeNames[code] ?? "Unknown" };
+    count("grpc_server_handled_total", ended);
     observe("grpc_server_handling_seconds", (performance.now() - sinceMs) / 1_000, labels);
   };
 }

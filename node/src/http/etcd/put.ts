@@ -55,7 +55,7 @@ function withMember(call: Call, answer: string): Uint8Array {
 
 let lastEncoded: { readonly of: Header; readonly bytes: Uint8Array } | null = null;
 
-/** Encoded once for all answers in one turn of the event loop. */
+/** Encoded once for all answers of a term. */
 function encodedMemberHeader({ service }: Call): Uint8Array {
   const member = memberHeaderOf(service);
   if (lastEncoded?.of !== member) lastEncoded = { of: member, bytes: encode(header, member) };

@@ -104,26 +104,36 @@ export function isStanding(lookup: Lookup, token = ""): boolean {
 }
 
 /** @returns null if the token is not ours, or its credential no longer holds */
-function claimsIn(
-  lookup: Lookup,
-  token: string,
-): { readonly name: string; readonly endsMs: number } | null {
-  const [payload = "", signature = ""] = token.replace(/^Bearer /i, "").split(".");
+function claimsIn(lookup: Lookup, token: string): Claimed | null {
   const secret = lookup(secretKey);
-  if (secret === null) return null;
-  const expected = Buffer.from(sign(secret, payload));
-  const given = Buffer.from(signature);
-  if (given.length !== expected.length || !timingSafeEqual(given, expected)) return null;
-  const claims = JSON.parse(Buffer.from(payload, "base64url").toString()) as [
-    string,
-    number,
-    string,
-  ];
-  const [name, endsMs, mark] = claims;
+  const claims = secret === null ? null : signedClaims(secret, token);
+  if (claims === null) return null;
+  const { name, mark } = claims;
   const isHeld = mark.startsWith(proven)
     ? mark === provenMarkOf(lookup, name) && rolesOf(lookup, name) !== null
     : mark === markOf(userIn(lookup, name)?.password ?? "");
-  return isHeld ? { name, endsMs } : null;
+  return isHeld ? claims : null;
+}
+
+/** Tokens whose signature was right. A client sends the same one with every call. */
+const verified = new Map<string, { readonly secret: Bytes; readonly claims: Claimed }>();
+const verifiedMax = 1_000;
+const verifiedCharactersMax = 1_024;
+
+/** @returns null unless the secret signed the token */
+function signedClaims(secret: Bytes, token: string): Claimed | null {
+  const known = verified.get(token);
+  if (known?.secret === secret) return known.claims;
+  const [payload = "", signature = ""] = token.replace(/^Bearer /i, "").split(".");
+  const expected = Buffer.from(sign(secret, payload));
+  const given = Buffer.from(signature);
+  if (given.length !== expected.length || !timingSafeEqual(given, expected)) return null;
+  const text = Buffer.from(payload, "base64url").toString();
+  const [name, endsMs, mark] = JSON.parse(text) as [string, number, string];
+  const claims = { name, endsMs, mark };
+  if (verified.size >= verifiedMax) verified.clear();
+  if (token.length <= verifiedCharactersMax) verified.set(token, { secret, claims });
+  return claims;
 }
 
 /**
