@@ -24,12 +24,11 @@ function startMember() {
     },
   };
   const app = createApp({ ...fixture({ at: () => here as never }), services: [benchmark] });
-  const post = (path: string) => app.request(`/api/v1/benchmark/${path}`, { method: "POST" });
   return {
     cluster,
     member,
     state,
-    start: () => post("start"),
+    start: (body = "") => app.request("/api/v1/benchmark/start", { method: "POST", body }),
     shown: () => cluster.call("GET /api/v1/benchmark").body,
     stop: () => cluster.call("POST /api/v1/benchmark/stop").body,
     keyCount: () => at.read(({ keys }) => keys.size),
@@ -85,4 +84,30 @@ test("of a member that was lost meanwhile no key is left, and another one can be
   expect([shown(), keyCount()]).toEqual([{ running: null, last: null }, 0]);
   state.isLost = false;
   expect((await start()).status).toBe(200);
+});
+
+test("it has as many clients as it is told, and the time that it is told", async () => {
+  const { cluster, start, shown, keyCount, stop } = startMember();
+  const answer = await start('{"type": "stress", "duration": 60, "concurrency": 3}');
+  expect(await answer.json()).toMatchObject({ lastsMs: 60_000, concurrency: 3 });
+  await expect.poll(keyCount, patience).toBe(3);
+  await cluster.advance(59_000);
+  expect([shown().running, keyCount()]).toEqual([expect.any(Object), 3]);
+  stop();
+  expect(await (await start('{"type": "latency", "duration": 0.1}')).json()).toMatchObject({
+    concurrency: 1,
+  });
+  await expect.poll(() => shown().running, patience).toBeNull();
+});
+
+test.each([
+  ['{"concurrency": 500}', "body.concurrency: expected"],
+  ['{"type": "gentle"}', "body.type: expected"],
+  ['{"speed": 1}', "unknown field"],
+  ["soon", "expected JSON"],
+])("what it cannot obey is refused, and starts nothing: %s", async (body, why) => {
+  const { start, shown } = startMember();
+  const answer = await start(body);
+  expect(await answer.json()).toMatchObject({ status: 400, detail: expect.stringContaining(why) });
+  expect(shown().running).toBeNull();
 });

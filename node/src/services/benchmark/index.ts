@@ -4,8 +4,17 @@
  */
 import { randomUUID } from "node:crypto";
 import { ClusterError, reasonOf } from "../../errors.ts";
-import { type At, service, type TimerContext, table, value, z } from "../../framework/service.ts";
-import { lastsMs, measure, measured } from "./measure.ts";
+import { readAs } from "../../framework/expected.ts";
+import {
+  type At,
+  type Served,
+  service,
+  type TimerContext,
+  table,
+  value,
+  z,
+} from "../../framework/service.ts";
+import { type Load, loadOf, measure, measured, settings, usualMs } from "./measure.ts";
 
 const guarded = { guarded: true } as const;
 const whose = z.object({ id: z.string(), member: z.string() });
@@ -23,10 +32,12 @@ const base = service("benchmark", books);
 
 const end = base.timer("end", z.null(), clear);
 
-const begun = base.report("begun", whose.pick({ id: true }), (c) => {
+const beginning = z.object({ id: z.string(), lastsMs: z.number().default(usualMs) });
+
+const begun = base.report("begun", beginning, (c) => {
   if (c.current.get() !== undefined) c.refuse(409, "benchmark.running");
-  const timer = c.at(c.now + lastsMs + lostMs, end, null);
-  c.current.set({ ...c.input, member: c.member, startedMs: c.now, end: timer });
+  const timer = c.at(c.now + c.input.lastsMs + lostMs, end, null);
+  c.current.set({ id: c.input.id, member: c.member, startedMs: c.now, end: timer });
 });
 
 const written = base.report("written", z.object({ id: z.string(), key: z.string() }), (c) => {
@@ -63,21 +74,23 @@ export const benchmark = base
   .raw(
     "POST /api/v1/benchmark/start",
     {
-      about: `writes and reads for up to ${lastsMs / 1_000} seconds, then deletes its keys; 409 while another one runs`,
+      about: `writes and reads for up to ${usualMs / 1_000} seconds, then deletes its keys; 409 while another one runs. JSON may set duration (seconds), concurrency, or type: latency (1 client), throughput (16) or stress (128)`,
     },
-    async ({ refuse }, at) => {
+    async ({ read, refuse }, at) => {
+      const load = loadOf(settingsIn(await read(settingsBytesMax), refuse));
+      const { clients: concurrency, lastsMs } = load;
       const id = randomUUID();
       try {
-        await at.report(begun, { id });
+        await at.report(begun, { id, lastsMs });
       } catch (error) {
         // The service did not refuse it: there is no leader, for example.
         if (error instanceof ClusterError) throw error;
         refuse(409, "benchmark.running", { detail: "one goes on already: expected its end" });
       }
-      run(id, at).catch((error) =>
+      run(id, load, at).catch((error) =>
         at.warn({ reason: reasonOf(error) }, "a benchmark's figures are lost"),
       );
-      return Response.json({ id, member: at.member, lastsMs });
+      return Response.json({ id, member: at.member, lastsMs, concurrency });
     },
   )
   .command(
@@ -90,7 +103,21 @@ export const benchmark = base
     },
   );
 
-async function run(id: string, at: At<typeof books>): Promise<void> {
+const settingsBytesMax = 1_024;
+
+function settingsIn(body: Uint8Array, refuse: Served<unknown>["refuse"]) {
+  let given: unknown;
+  try {
+    given = JSON.parse(new TextDecoder().decode(body) || "{}");
+  } catch {
+    return refuse(400, "request.notJson", { detail: "the body: expected JSON, or none" });
+  }
+  const read = readAs(settings, "body", given);
+  if ("data" in read) return read.data as z.output<typeof settings>;
+  return refuse(400, "request.invalid", { detail: read.problems.join("; "), ...read });
+}
+
+async function run(id: string, load: Load, at: At<typeof books>): Promise<void> {
   const over = new AbortController();
   const ways = {
     write: (key: string) =>
@@ -106,6 +133,6 @@ async function run(id: string, at: At<typeof books>): Promise<void> {
       if (!response.ok) throw new Error(`the answer is ${response.status}`);
     },
   };
-  const figures = await measure(ways, AbortSignal.any([at.signal, over.signal]));
+  const figures = await measure(ways, load, AbortSignal.any([at.signal, over.signal]));
   await at.report(ended, { id, ...figures });
 }

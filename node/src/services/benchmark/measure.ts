@@ -2,10 +2,28 @@
 import { setTimeout as pause } from "node:timers/promises";
 import { z } from "../../framework/service.ts";
 
-export const lastsMs = 5_000;
-const clientCount = 16;
-/** The limit for reads is the same. All older revisions are compacted to make room for these. */
-const writesMax = 5_000;
+const clientsBy = { latency: 1, throughput: 16, stress: 128 };
+
+/** What a client may ask for. */
+export const settings = z.strictObject({
+  type: z.enum(["latency", "throughput", "stress"]).default("throughput"),
+  /** In seconds. */
+  duration: z.number().min(0.1).max(300).optional(),
+  concurrency: z.int().min(1).max(256).optional(),
+});
+
+export type Load = ReturnType<typeof loadOf>;
+
+export function loadOf({ type, duration, concurrency }: z.output<typeof settings>) {
+  return {
+    clients: concurrency ?? clientsBy[type],
+    lastsMs: duration === undefined ? usualMs : Math.round(duration * 1_000),
+    // Older revisions are compacted to make room for these, so only a client's own duration lifts the limit.
+    writesMax: duration === undefined ? 5_000 : Number.POSITIVE_INFINITY,
+  };
+}
+
+export const usualMs = 5_000;
 /** Without a leader, retrying at once would only count failures. */
 const pauseMs = 100;
 
@@ -28,6 +46,7 @@ type Ways = {
 /** @param signal ends it early; operations under way are awaited */
 export async function measure(
   { write, read }: Ways,
+  { clients, lastsMs, writesMax }: Load,
   signal: AbortSignal,
 ): Promise<z.output<typeof measured>> {
   const sinceMs = performance.now();
@@ -43,7 +62,7 @@ export async function measure(
     }
   }
 
-  await Promise.all(Array.from({ length: clientCount }, (_, nth) => client(`${nth}`)));
+  await Promise.all(Array.from({ length: clients }, (_, nth) => client(`${nth}`)));
   const seconds = (performance.now() - sinceMs) / 1_000;
   return { writes: writes.figures(seconds), reads: reads.figures(seconds) };
 }
@@ -65,7 +84,8 @@ function newTally() {
       }
     },
     figures(seconds: number): z.output<typeof figures> {
-      const sorted = timesMs.toSorted((one, other) => one - other);
+      // Minutes give millions of times, which only a typed array sorts quickly.
+      const sorted = Float64Array.from(timesMs).sort();
       const within = (share: number) => sorted[Math.floor((sorted.length - 1) * share)] ?? null;
       const { length: count } = sorted;
       return {
