@@ -71,6 +71,21 @@ test("each job that ended for a worker is written once, in the order of its hist
   expect((await written()).at(-1)).toEqual([annsAddress, three, true, 515]);
 });
 
+test("a job's id that comes again in a worker's history gets another name, so the book counts it", async () => {
+  const { register, create, attempt, follow, written, say, cluster } = openScene();
+  register(ann);
+  const id = create();
+  say(ann, `POST /api/v1/jobs/${id}/claim`);
+  await cluster.advance(31_000);
+  register(ann);
+  await attempt(ann, id, 95);
+  follow("0xa1");
+  await expect.poll(written).toEqual([
+    [annsAddress, id, false, 475],
+    [annsAddress, `${id}#3`, true, 495],
+  ]);
+});
+
 test("what was begun for another book is given up, and holds up nothing", async () => {
   const { register, create, attempt, cluster, written } = openScene();
   register(ann);
