@@ -24,6 +24,14 @@ test("what the book's owner deploys, scales and removes comes to the members in 
   const at = ["--data-dir", place.dataDir];
   expect(await run("status", ...at)).toMatchObject({ deploymentBook: book });
   const follow = ["deployment", "book", ...at, "--key", join(place.dataDir, "any.key")];
+  const url = `http://127.0.0.1:${place.basePort}/api/v1`;
+  const followed = () => getJson(`${url}/events/sources/deploymentbook`);
+  // `start` has the members follow it. While it is unused, it gives way to another owner's.
+  expect(await followed()).toMatchObject({ address: book });
+  const { book: other } = await run(...follow, "--owner", `0x${"0e".repeat(20)}`);
+  expect(await followed()).toMatchObject({ address: other });
+  await fetch(`${url}/events/sources/deploymentbook`, { method: "DELETE" });
+  await expect.poll(() => followed().catch(() => null)).toBeNull();
   expect(await run(...follow)).toEqual({ book, owner });
   expect(await run(...follow)).toEqual({ book, owner });
 
@@ -36,7 +44,6 @@ test("what the book's owner deploys, scales and removes comes to the members in 
     );
     return outbox.send(name, { to: book, data, gas: 500_000n });
   };
-  const url = `http://127.0.0.1:${place.basePort}/api/v1`;
   const running = () => getJson<readonly object[]>(`${url}/deployments`);
   const patience = { timeout: 60_000, interval: 200 };
   const spec = { ports: [{ port: 80 }] };

@@ -1,9 +1,11 @@
 /** Has a cluster run the deployments that an account on its chain decides, such as a DAO. */
 import { deploymentBookAbi } from "../../../node/src/chain/abi/deploymentBook.abi.ts";
-import { deploymentBookOf } from "../../testbed/chain/deploymentBook.ts";
+import { becomes } from "../../lib/wait.ts";
+import { deploymentBookOf, findDevelopmentBook } from "../../testbed/chain/deploymentBook.ts";
 import { membershipReader } from "../../testbed/chain/membership.ts";
 import { create } from "../job/create.ts";
 import { openJobs } from "../job/open.ts";
+import type { Market } from "../work/market.ts";
 import type { Where } from "./open.ts";
 
 /** In the form that `PUT /api/v1/events/sources/deploymentbook` takes. */
@@ -26,6 +28,8 @@ export async function followBook(
   }
   const owner = chosen ?? (await membershipReader(rpc, market.contract).owner());
   const creation = deploymentBookOf(market.contract, owner);
+  const development = (await findDevelopmentBook(rpc, market.contract)).address;
+  if (creation.address !== development) await leaveUnused(market, development);
   // This comes first: if it is refused, nothing is paid for.
   await market.ask("PUT /api/v1/events/sources/:name", {
     params: { name: "deploymentbook" },
@@ -34,4 +38,21 @@ export async function followBook(
   await create({ account, rpc }, "deployment book", creation);
   const text = `The cluster follows ${creation.address}, which was made for ${owner}.`;
   return { document: { book: creation.address, owner }, text };
+}
+
+const forgottenWithinMs = 30_000;
+
+/** A local cluster follows its chain's book from the start. That gives way to another owner's while it is unused. */
+async function leaveUnused(market: Pick<Market, "ask">, book: string): Promise<void> {
+  const params = { name: "deploymentbook" };
+  const followed = () =>
+    market.ask<{ readonly address: string }>("GET /api/v1/events/sources/:name", { params }).then(
+      ({ address }) => address,
+      () => null,
+    );
+  if ((await followed()) !== book.toLowerCase()) return;
+  const running = await market.ask<readonly { readonly by: unknown }[]>("GET /api/v1/deployments");
+  if (running.some(({ by }) => by === "contract")) return;
+  await market.ask("DELETE /api/v1/events/sources/:name", { params });
+  await becomes(async () => (await followed()) === null, forgottenWithinMs);
 }

@@ -1,7 +1,9 @@
-/** Has a cluster follow the governance that its chain has from the start, so that votes take effect. */
+/** Has a cluster follow the contracts that its chain has from the start, so that votes and deployments take effect. */
+import { deploymentBookAbi } from "../../../node/src/chain/abi/deploymentBook.abi.ts";
 import { rpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { type Answer, get, put } from "../../lib/get.ts";
 import { becomes } from "../../lib/wait.ts";
+import { findDevelopmentBook } from "../../testbed/chain/deploymentBook.ts";
 import { findDevelopmentGovernance, governanceParts } from "../../testbed/chain/governance.ts";
 import type { Cluster } from "../../testbed/cluster/handle.ts";
 import { bookSource, sourceOf, sources } from "../governance/sources.ts";
@@ -38,6 +40,21 @@ export async function followGovernance(
   };
   if (await isUnknown("jobbook")) await follow("jobbook", await bookSource(rpc, contract));
   await Promise.all(sources.map((name) => follow(name, sourceOf(parts, name))));
+}
+
+/** Has the members follow the chain's deployment book, unless they follow one. */
+export async function followDeploymentBook(
+  { rpcUrl, deployment: { contract } }: Pick<Cluster, "rpcUrl" | "deployment">,
+  member: string,
+): Promise<void> {
+  const url = `${member}/api/v1/events/sources/deploymentbook`;
+  if ((await onceAvailable(() => get(url, answerMsMax))).status !== notFound) return;
+  const { address } = await findDevelopmentBook(rpcEndpoint(rpcUrl, 0, answerMsMax), contract);
+  const events = deploymentBookAbi.filter(({ type }) => type === "event");
+  const source = { address, events, startBlock: 0 };
+  const { status, text } = await onceAvailable(() => put(url, source, answerMsMax));
+  if (status === unauthorized) throw new Error("permissions are on, and it takes a --token");
+  if (status !== ok) throw new Error(`${status} ${text}`);
 }
 
 /** Asks again while the member has no leader, as it may just after a start. @throws Error if that lasts */

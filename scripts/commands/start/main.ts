@@ -122,13 +122,19 @@ async function run(options: StartOptions, surroundings: Surroundings): Promise<b
 /** A cluster is useful without governance, so a failure is reported and ends nothing. */
 async function govern(cluster: Cluster, report: (line: string) => void): Promise<void> {
   // Loaded only now, because it would delay the start.
-  const { followGovernance } = await import("./governance.ts");
+  const { followDeploymentBook, followGovernance } = await import("./governance.ts");
   try {
     await followGovernance(cluster, urlOf(cluster));
   } catch (error) {
     const remedy = `\`npx dstack-cluster governance${whereText(cluster.layout)}\``;
     report(`governance is not followed: ${reasonOf(error)}; ${remedy} has members follow it`);
   }
+  await followDeploymentBook(cluster, urlOf(cluster)).catch((error: unknown) => {
+    const remedy = `\`npx dstack-cluster deployment book${whereText(cluster.layout)}\``;
+    report(
+      `the deployment book is not followed: ${reasonOf(error)}; ${remedy} has members follow it`,
+    );
+  });
 }
 
 function ownerOf({ rpcUrl, deployment }: Cluster): Promise<string> {
