@@ -1,14 +1,14 @@
 /**
  * An alias is another route to a call, for clients that know the call by that route. It also says how their fields
- * translate to the call's own.
+ * translate to the call's own. Names in snake_case are accepted at a call's own route too.
  *
  * The leader translates commands itself, from what the client sent: so a signature over that counts for nothing else.
  */
 import type { z } from "zod";
 import { quoted } from "../errors.ts";
 import type { AnyService, Call } from "./anyService.ts";
-import { type Described, describe } from "./expected.ts";
-import { refuse } from "./refusal.ts";
+import { type Described, describe, readAs } from "./expected.ts";
+import { isRefusal, refuse } from "./refusal.ts";
 
 /** The parameters of a query, or the fields of a body. */
 export type Fields = Readonly<Record<string, unknown>>;
@@ -20,9 +20,20 @@ export type Meaning = {
   readonly names?: Readonly<Record<string, string>>;
   /** Values for fields that the client leaves out. */
   readonly defaults?: Fields;
+  /** Converts the values of fields that the clients count in another unit, by the clients' names. */
+  readonly values?: Readonly<Record<string, (given: unknown) => unknown>>;
+  /** For a query: turns its answer into the one that the clients expect. */
+  readonly answer?: (own: never) => unknown;
+  /** The meaning instead of this one if the body lacks that field. */
+  readonly lacking?: readonly [field: string, Meaning];
 };
 /** The body's field `by` selects the call. The call itself does not get that field. */
-export type Choice = { readonly by: string; readonly each: Readonly<Record<string, Meaning>> };
+export type Choice = {
+  readonly by: string;
+  readonly each: Readonly<Record<string, Meaning>>;
+  /** The meaning of a body without that field. */
+  readonly otherwise?: Meaning;
+};
 
 /** `route`: such as "GET /api/lots/:id". */
 export type Alias = { readonly route: string } & (Meaning | Choice);
@@ -31,8 +42,11 @@ export type Alias = { readonly route: string } & (Meaning | Choice);
 export function meaningOf(alias: Alias, given: unknown): Meaning {
   if ("to" in alias) return alias;
   const choice = isFields(given) ? given[alias.by] : undefined;
+  if (choice === undefined && alias.otherwise !== undefined) return alias.otherwise;
   // A plain object would also find `constructor` and the like.
   const meaning = new Map<unknown, Meaning>(Object.entries(alias.each)).get(choice);
+  const [field, other] = meaning?.lacking ?? [];
+  if (other !== undefined && !Object.hasOwn(given as Fields, field ?? "")) return other;
   if (meaning !== undefined) return meaning;
   const detail = `${alias.by}: expected ${Object.keys(alias.each).join(", ")}; got ${quoted(choice)}`;
   return refuse(409, `${alias.by}.unreachable`, { detail });
@@ -45,15 +59,37 @@ export function meaningOf(alias: Alias, given: unknown): Meaning {
  * @throws Refusal if one field has two names: their order would decide, and no signature covers that
  */
 export function translated(alias: Alias, schema: z.ZodType | undefined, given: unknown): unknown {
-  const { names = {}, defaults = {} } = meaningOf(alias, given);
+  const { names = {}, defaults = {}, values = {} } = meaningOf(alias, given);
   if (given !== undefined && !isFields(given)) return given;
   const expected = (schema === undefined ? null : namesOf(schema)) ?? nameless;
   const others = Object.entries(names);
   const known = new Map([...expected.known, ...others.map(inSnakeCase), ...others]);
   const without = "to" in alias ? undefined : alias.by;
   const own = inOwnNames({ ...expected, known }, given ?? {}, without) as Fields;
-  const all = { ...defaults, ...own };
+  const converted = Object.entries(values).flatMap(([name, convert]) => {
+    const value = given?.[name] ?? given?.[snakeCase(name)];
+    return value === undefined ? [] : [[names[name] ?? name, convert(value)] as const];
+  });
+  const all = { ...defaults, ...own, ...Object.fromEntries(converted) };
   return schema === undefined && Object.keys(all).length === 0 ? undefined : all;
+}
+
+/** Like `readAs`, but what the schema refuses is read once more with its names in snake_case translated. */
+export function readInAnyCase(schema: z.ZodType, part: string, given: unknown) {
+  const read = readAs(schema, part, given);
+  if ("data" in read) return read;
+  const meant = fromSnakeCase(schema, given);
+  return meant === given ? read : readAs(schema, part, meant);
+}
+
+/** @returns `given` itself if it has no name to translate, or one field twice: then the schema says what is wrong */
+export function fromSnakeCase(schema: z.ZodType, given: unknown): unknown {
+  try {
+    return inOwnNames(namesOf(schema), given);
+  } catch (error) {
+    if (!isRefusal(error)) throw error;
+    return given;
+  }
 }
 
 /** Finds a service's command by a client's route, and translates its body. @throws Refusal call.unknown */
@@ -142,16 +178,20 @@ function namesIn(schemas: readonly unknown[]): Names {
 
 const twice = (name: string) => [name, name] as const;
 
-/** @param without a field to leave out: it selects the call, and is no part of the body */
+/**
+ * @param without a field to leave out: it selects the call, and is no part of the body
+ * @returns `given` itself if nothing in it changes
+ */
 function inOwnNames(names: Names, given: unknown, without?: string): unknown {
   if (names === null || typeof given !== "object" || given === null) return given;
   const { known, inner, others, items } = names;
   if (Array.isArray(given)) {
     // Too many items: the schema refuses the list.
     if (items === null || given.length > names.itemsMax) return given;
-    return given.map((one) => inOwnNames(items, one));
+    const list = given.map((one) => inOwnNames(items, one));
+    return list.every((one, at) => one === given[at]) ? given : list;
   }
-  let unknown = 0;
+  let [unknown, isSame] = [0, without === undefined];
   const givenNames = new Map<string, string>();
   const entries: [string, unknown][] = [];
   for (const name of Object.keys(given)) {
@@ -164,9 +204,11 @@ function inOwnNames(names: Names, given: unknown, without?: string): unknown {
     if (other !== undefined) tell(`${other} and ${name} are the same: expected one of them`);
     givenNames.set(own ?? name, name);
     const value = (given as Fields)[name];
-    entries.push([own ?? name, inOwnNames(inner.get(own ?? name) ?? others, value)]);
+    const meant = inOwnNames(inner.get(own ?? name) ?? others, value);
+    isSame &&= meant === value && (own ?? name) === name;
+    entries.push([own ?? name, meant]);
   }
-  return Object.fromEntries(entries);
+  return isSame ? given : Object.fromEntries(entries);
 }
 
 const tell = (detail: string): never => refuse(400, "request.invalid", { detail });
@@ -186,5 +228,9 @@ function isFields(value: unknown): value is Fields {
 }
 
 function inSnakeCase([name, own]: readonly [string, string]): readonly [string, string] {
-  return [name.replace(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`), own];
+  return [snakeCase(name), own];
+}
+
+export function snakeCase(name: string): string {
+  return name.replace(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`);
 }

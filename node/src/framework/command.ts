@@ -13,12 +13,11 @@ import type { Request } from "../commands/request.ts";
 import type { Transaction } from "../commands/transaction.ts";
 import { type Interval, only, startingWith } from "../store/bytes.ts";
 import { fromUtf8, toUtf8 } from "../store/utf8.ts";
-import { type Alias, commandsOf, type FindCommand } from "./alias.ts";
+import { type Alias, commandsOf, type FindCommand, readInAnyCase } from "./alias.ts";
 import type { AnyService, Call } from "./anyService.ts";
 import { contextOf } from "./context.ts";
 import { type Draft, draftOn } from "./draft.ts";
 import { type Duty, dutyAt } from "./duties.ts";
-import { readAs } from "./expected.ts";
 import { isRefusal, problemOf, refuse, refusing } from "./refusal.ts";
 import { requireCall } from "./rights.ts";
 import { filled } from "./route.ts";
@@ -245,7 +244,7 @@ function parse(
   part: string,
   given: unknown,
 ): unknown {
-  const read = readAs(schema, part, given);
+  const read = readInAnyCase(schema, part, given);
   if ("data" in read) return read.data;
   return refuse(400, "request.invalid", { detail: read.problems.join("; "), ...read });
 }

@@ -1,18 +1,34 @@
 /**
  * Routes that clients of earlier systems know. Each stands for one of the services' or the node's own calls, with the
- * same permissions, answers and errors. Fields in snake_case are accepted too. A signature covers the call as it is
- * sent: with this path, and these names.
+ * same permissions and errors. A signature covers the call as it is sent: with this path, and these names.
  */
-import type { Alias, Choice } from "../framework/alias.ts";
+import type { Alias, Choice, Meaning } from "../framework/alias.ts";
+import {
+  asComputeNode,
+  asProvider,
+  completedJobs,
+  schedulerStats,
+  vramInMb,
+  walletInfo,
+} from "./aliasAnswers.ts";
 
 const paged = { offset: "skip" } as const;
 
-/** The call that changes a job's status, by the requested status. */
+const change = "PATCH /api/v1/jobs/:id";
+const resume: Meaning = { to: change, defaults: { paused: false } };
+
+/** The call that changes a job's status, by the requested status. Only a worker has a fence; a creator resumes. */
 const transitions: Choice["each"] = {
-  open: { to: "POST /api/v1/jobs/:id/release" },
+  open: { to: "POST /api/v1/jobs/:id/release", lacking: ["fence", resume] },
+  pending: { to: "POST /api/v1/jobs/:id/release", lacking: ["fence", resume] },
   assigned: { to: "POST /api/v1/jobs/:id/assign" },
   preparing: { to: "POST /api/v1/jobs/:id/claim" },
-  running: { to: "POST /api/v1/jobs/:id/heartbeat", defaults: { state: "running" } },
+  running: {
+    to: "POST /api/v1/jobs/:id/heartbeat",
+    defaults: { state: "running" },
+    lacking: ["fence", resume],
+  },
+  paused: { to: change, defaults: { paused: true } },
   completed: { to: "POST /api/v1/jobs/:id/complete" },
   submitted: { to: "POST /api/v1/jobs/:id/complete" },
   confirmed: { to: "POST /api/v1/jobs/:id/confirm" },
@@ -23,14 +39,19 @@ const transitions: Choice["each"] = {
   expired: { to: "POST /api/v1/jobs/:id/expire" },
 };
 
+const providers: Meaning = {
+  to: "GET /api/v1/workers",
+  names: { ...paged, minVram: "minVramMb" },
+  values: { minVram: vramInMb },
+  defaults: { onlineOnly: true },
+  answer: (workers: readonly never[]) => workers.map(asProvider),
+};
+
 export const aliases: readonly Alias[] = [
-  { route: "GET /api/nodes", to: "GET /api/v1/workers", names: paged },
-  { route: "GET /api/nodes/:address", to: "GET /api/v1/workers/:address" },
-  {
-    route: "POST /api/nodes/query",
-    to: "GET /api/v1/workers",
-    names: { ...paged, minVram: "minVramMb" },
-  },
+  { route: "GET /wallet-info", to: "GET /status", answer: walletInfo },
+  { route: "GET /api/nodes", ...providers },
+  { route: "GET /api/nodes/:address", to: "GET /api/v1/workers/:address", answer: asProvider },
+  { route: "POST /api/nodes/query", ...providers },
   { route: "GET /api/jobs", to: "GET /api/v1/jobs", names: paged },
   { route: "GET /api/jobs/:id", to: "GET /api/v1/jobs/:id" },
   {
@@ -40,14 +61,32 @@ export const aliases: readonly Alias[] = [
   },
   { route: "PUT /api/jobs/:id/status", by: "status", each: transitions },
   { route: "GET /api/reputation/:address", to: "GET /api/v1/workers/:address" },
-  { route: "GET /api/reputation/:address/jobs", to: "GET /api/v1/workers/:address/jobs" },
-  { route: "GET /api/scheduler/stats", to: "GET /api/v1/jobs/stats/overview" },
+  {
+    route: "GET /api/reputation/:address/jobs",
+    to: "GET /api/v1/workers/:address",
+    answer: completedJobs,
+  },
+  {
+    route: "GET /api/scheduler/stats",
+    to: "GET /api/v1/jobs/stats/overview",
+    answer: schedulerStats,
+  },
   { route: "GET /api/scheduler/jobs", to: "GET /api/v1/jobs", names: paged },
   { route: "POST /api/scheduler/jobs", to: "POST /api/v1/jobs" },
   { route: "GET /api/scheduler/jobs/:id", to: "GET /api/v1/jobs/:id" },
-  { route: "PATCH /api/scheduler/jobs/:id", to: "PATCH /api/v1/jobs/:id" },
+  {
+    route: "PATCH /api/scheduler/jobs/:id",
+    by: "status",
+    each: transitions,
+    otherwise: { to: change },
+  },
   { route: "DELETE /api/scheduler/jobs/:id", to: "POST /api/v1/jobs/:id/cancel" },
-  { route: "GET /api/scheduler/nodes", to: "GET /api/v1/workers", names: paged },
+  {
+    route: "GET /api/scheduler/nodes",
+    to: "GET /api/v1/workers",
+    names: paged,
+    answer: (workers: readonly never[]) => workers.map(asComputeNode),
+  },
   { route: "GET /api/idle-compute/devices", to: "GET /api/v1/devices", names: paged },
   {
     route: "POST /api/idle-compute/devices",
@@ -61,7 +100,7 @@ export const aliases: readonly Alias[] = [
     to: "POST /api/v1/devices/:address/heartbeat",
   },
   { route: "GET /api/idle-compute/stats", to: "GET /api/v1/devices/stats/overview" },
-  { route: "GET /api/tokenomics/stats", to: "GET /api/v1/governance" },
+  { route: "GET /api/tokenomics/stats", to: "GET /api/v1/governance/stats" },
   { route: "GET /api/tokenomics/balance", to: "GET /api/v1/governance/accounts/:address" },
   { route: "GET /api/tokenomics/rewards", to: "GET /api/v1/governance/accounts/:address" },
   { route: "GET /api/tokenomics/proposals", to: "GET /api/v1/governance/proposals" },
@@ -77,6 +116,8 @@ export const aliases: readonly Alias[] = [
   { route: "POST /api/betanet/deploy", to: "POST /api/v1/privacy/relays" },
   { route: "GET /api/privacy/stats", to: "GET /api/v1/privacy" },
   { route: "GET /api/privacy/circuits", to: "GET /api/v1/privacy/circuits" },
+  { route: "GET /api/v1/events/blocks/:block", to: "GET /api/v1/events" },
+  { route: "GET /api/v1/events/transactions/:transaction", to: "GET /api/v1/events" },
   { route: "GET /api/benchmarks/data", to: "GET /api/v1/benchmark" },
   { route: "POST /api/benchmarks/start", to: "POST /api/v1/benchmark/start" },
   { route: "POST /api/benchmarks/stop", to: "POST /api/v1/benchmark/stop" },

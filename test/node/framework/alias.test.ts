@@ -1,6 +1,11 @@
 /** Aliases of commands: the leader finds out which command is meant, and receives what was sent. */
 import { expect, test } from "vitest";
-import { type Alias, commandsOf, translated } from "../../../node/src/framework/alias.ts";
+import {
+  type Alias,
+  commandsOf,
+  readInAnyCase,
+  translated,
+} from "../../../node/src/framework/alias.ts";
 import { service, z } from "../../../node/src/framework/service.ts";
 
 const port = z.strictObject({ hostPort: z.int() });
@@ -66,4 +71,19 @@ test("what the schema refuses anyway is not translated first", () => {
   let deep: unknown = [];
   for (let depth = 0; depth < 100_000; depth += 1) deep = [deep];
   expect(translated(alias, body, { restart: deep })).toHaveProperty("restart");
+});
+
+test("a call's own route reads snake_case, but only where it would refuse the names as they are", () => {
+  const given = { container_spec: { env: { my_path: "a" }, open_ports: [{ host_port: 1 }] } };
+  expect(readInAnyCase(body, "body", given)).toEqual({
+    data: { containerSpec: { env: { my_path: "a" }, openPorts: [{ hostPort: 1 }] } },
+  });
+  const loose = z.looseObject({ hostPort: z.int().optional() });
+  expect(readInAnyCase(loose, "body", { host_port: 1 })).toEqual({ data: { host_port: 1 } });
+  expect(readInAnyCase(port, "body", { host_port: 1, hostPort: 2 })).toEqual({
+    problems: [expect.stringContaining("unknown field")],
+  });
+  expect(readInAnyCase(port, "body", { host_port: "one" })).toEqual({
+    problems: [expect.stringContaining("body.hostPort: expected")],
+  });
 });

@@ -14,12 +14,12 @@ test("each stands for a route that there is", () => {
   const meant = aliases.flatMap((one) => ("to" in one ? [one] : Object.values(one.each)));
   const unknown = meant.map(({ to }) => to).filter((to) => !calls.has(to));
   // The node answers these itself.
-  expect(unknown).toEqual(["GET /summary", "GET /peers/stats"]);
+  expect(unknown).toEqual(["GET /status", "GET /summary", "GET /peers/stats"]);
 });
 
 test("a job's new status leads to a call, and no other word does", () => {
   const alias = aliasOf("PUT /api/jobs/:id/status");
-  const lead = (status: unknown) => meaningOf(alias, { status }).to;
+  const lead = (status: unknown) => meaningOf(alias, { status, fence: 7 }).to;
   for (const [status, call] of [
     ...[["open", "release"] as const, ["preparing", "claim"] as const],
     ...[["submitted", "complete"] as const, ["expired", "expire"] as const],
@@ -54,4 +54,28 @@ test("one field has one name: a signature doesn't cover in which order they come
   const requirements = { memory_mb: 64, memoryMb: 65 };
   expect(() => bodyOf(route, { requirements })).toThrow("request.invalid");
   expect(() => bodyOf(route, { review_seconds: 1, reviewSeconds: 2 })).toThrow("request.invalid");
+});
+
+test("without a fence a creator pauses and resumes, and without a status the call is its own", () => {
+  for (const route of ["PUT /api/jobs/:id/status", "PATCH /api/scheduler/jobs/:id"]) {
+    expect(bodyOf(route, { status: "paused" })).toEqual({ paused: true });
+    for (const status of ["open", "pending", "running"]) {
+      expect(bodyOf(route, { status })).toEqual({ paused: false });
+    }
+  }
+  expect(bodyOf("PATCH /api/scheduler/jobs/:id", { priority: 3 })).toEqual({ priority: 3 });
+});
+
+test.each([
+  [{ minVram: 24 }, 24_576],
+  [{ min_vram: "1.5" }, 1_536],
+  [{ minVram: 8_192 }, 8_192],
+  [{ minVramMb: 24 }, 24],
+  [{ minVram: "much" }, "much"],
+])("a GPU's memory may be in GB or in MB: %j", (given, minVramMb) => {
+  const query = calls.get("GET /api/v1/workers")?.options.query;
+  expect(translated(aliasOf("GET /api/nodes"), query, given)).toEqual({
+    onlineOnly: true,
+    minVramMb,
+  });
 });

@@ -1,5 +1,6 @@
-/** Reads the parameters of a URL: only known ones, once each, with valid values. */
+/** Reads the parameters of a URL: only known ones, also in snake_case, once each, with valid values. */
 import { quoted } from "../../errors.ts";
+import { snakeCase } from "../../framework/alias.ts";
 import { type Bytes, bytesOf } from "../../store/bytes.ts";
 import { RequestError } from "./problem.ts";
 
@@ -12,7 +13,10 @@ export type Query = ReadonlyMap<string, string>;
 export function readQuery(search: string, known: readonly string[]): Query {
   const query = new Map<string, string>();
   if (search === "") return query;
-  for (const [name, value] of new URLSearchParams(search)) {
+  for (const [sent, value] of new URLSearchParams(search)) {
+    const name = known.includes(sent)
+      ? sent
+      : (known.find((own) => snakeCase(own) === sent) ?? sent);
     if (!known.includes(name)) {
       const expected = known.length === 0 ? "none" : known.join(" or ");
       throw invalid(name, `unknown query parameter ${quoted(name)}: expected ${expected}`);

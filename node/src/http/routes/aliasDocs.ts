@@ -8,7 +8,11 @@ type Schema = Json & { readonly properties?: Json; readonly required?: readonly 
 /** @param takenBy returns the input of another route */
 export function takenByAlias(alias: Alias, takenBy: (to: string) => Taken): Taken {
   if ("to" in alias) return takenFor(alias.route, alias, takenBy(alias.to));
-  const each = Object.entries(alias.each).map(([value, meaning]) => {
+  const choices = Object.entries(alias.each).flatMap(([value, meaning]) => {
+    const [, other] = meaning.lacking ?? [];
+    return (other === undefined ? [meaning] : [meaning, other]).map((one) => [value, one] as const);
+  });
+  const each: Json[] = choices.map(([value, meaning]) => {
     const taken = takenFor(alias.route, meaning, takenBy(meaning.to));
     const { properties = {}, required = [], ...schema } = schemaIn(taken);
     return {
@@ -18,6 +22,7 @@ export function takenByAlias(alias: Alias, takenBy: (to: string) => Taken): Take
       properties: { [alias.by]: { const: value }, ...properties },
     };
   });
+  if (alias.otherwise !== undefined) each.push(schemaIn(takenBy(alias.otherwise.to)));
   const [first = ""] = Object.values(alias.each).map(({ to }) => to);
   return {
     parameters: takenBy(first).parameters,
@@ -26,10 +31,18 @@ export function takenByAlias(alias: Alias, takenBy: (to: string) => Taken): Take
   };
 }
 
-function takenFor(route: string, { to, names = {}, defaults = {} }: Meaning, taken: Taken): Taken {
+const reshaped = {
+  200: { description: "In the form that its clients expect.", content: { [jsonType]: {} } },
+};
+
+function takenFor(route: string, meaning: Meaning, own: Taken): Taken {
+  const { to, names = {}, defaults = {} } = meaning;
+  const taken = meaning.answer === undefined ? own : { ...own, answers: reshaped };
   const theirs = new Map(Object.entries(names).map(([name, own]) => [own, name]));
   const named = (own: string) => theirs.get(own) ?? own;
-  const parameters = taken.parameters.map((one) => ({ ...one, name: named(one.name) }));
+  const parameters = taken.parameters
+    .filter(({ name }) => !route.includes(`:${name}`))
+    .map((one) => ({ ...one, name: named(one.name) }));
   const inPath = [...to.matchAll(/:(\w+)/g)].map(([, name = ""]) => name);
   const missing = inPath
     .filter((name) => !route.includes(`:${name}`))

@@ -7,7 +7,8 @@ import { commandBytesMax } from "../../commands/limits.ts";
 import { type Alias, type Fields, meaningOf, translated } from "../../framework/alias.ts";
 import { isRefusal, problemOf } from "../../framework/refusal.ts";
 import { filled, partsOf } from "../../framework/route.ts";
-import type { Answer } from "../message/answer.ts";
+import { clientWork } from "../../runtime/lib/clientWork.ts";
+import { type Answer, answerSteps } from "../message/answer.ts";
 import { readBody, tooLarge } from "../message/body.ts";
 import { parse } from "../message/jsonBody.ts";
 import { problemType, RequestError } from "../message/problem.ts";
@@ -55,13 +56,15 @@ async function answerAlias(
   const body =
     req.method === "GET" || req.method === "HEAD" ? "" : await readBody(req.raw, commandBytesMax);
   const given = await fieldsIn(body);
-  const { to } = meaningOf(alias, given);
+  const { to, answer: reshape } = meaningOf(alias, given);
   if (partsOf(to).method === "GET" && Buffer.byteLength(body) > queryBytesMax) {
     throw tooLarge(queryBytesMax);
   }
   const declared = calls.get(to);
   if (declared?.call.kind !== "command") {
-    return answer(meant(alias, { to, declared, given }, context), env);
+    const own = await answer(meant(alias, { to, declared, given }, context), env);
+    if (reshape === undefined || own.status !== 200) return own;
+    return clientWork.runSteps(answerSteps(reshape((await own.json()) as never)));
   }
   const input = { params: paramsIn(context), search: searchOf(context), shown: shownIn(context) };
   const idempotencyKey = req.header("idempotency-key") ?? null;
@@ -92,14 +95,19 @@ function meant(alias: Alias, { to, declared, given }: Meant, { req }: Context): 
   if (method === "GET") {
     // Translated separately first: merging a body of 100,000 fields takes long.
     const inBody = translated(alias, querySchema, given) as Fields | undefined;
-    const query = { ...(translated(alias, querySchema, inUrl) as Fields | undefined), ...inBody };
-    const entries = Object.entries(query).filter(
+    const inQuery = translated(alias, querySchema, inUrl) as Fields | undefined;
+    // Both have the defaults, which must not replace what the other one was given.
+    const query = Object.keys(given).length === 0 ? { ...inQuery } : { ...inQuery, ...inBody };
+    // Parameters of the alias's path that the call's own path lacks belong into its query.
+    const entries = Object.entries({ ...query, ...req.param() }).filter(
       ([name, value]) => value !== null && !Object.hasOwn(params, name),
     );
     const texts = entries.map(([name, value]): [string, string] => [name, textOf(value)]);
     url.search = new URLSearchParams(texts).toString();
     headers.delete("content-type");
-    return new Request(url, { method: req.method === "HEAD" ? "HEAD" : "GET", headers });
+    // An answer that is reshaped has another length.
+    const isHead = req.method === "HEAD" && meaningOf(alias, given).answer === undefined;
+    return new Request(url, { method: isHead ? "HEAD" : "GET", headers });
   }
   headers.set("content-type", "application/json");
   const sent = unlessTooDeep(() => JSON.stringify(translated(alias, bodySchema, given)));

@@ -1,4 +1,5 @@
 /** How owners change what should run. */
+import { fromSnakeCase } from "../../framework/alias.ts";
 import type { Served, Timer } from "../../framework/service.ts";
 import type { Rows } from "../../framework/tables.ts";
 import { lookSoon, stop } from "./placement.ts";
@@ -167,7 +168,9 @@ export function removeVolume(c: Asking, key: string, isForced: boolean, look: Ti
 
 /** The client's own fields, without defaults, merged over the existing deployment. */
 export function amended(c: Pick<DeploymentCall, "deployments" | "sent" | "refuse">, name: string) {
-  const { name: _name, ...given } = c.sent.body as { readonly name?: string };
+  const { name: _name, ...given } = fromSnakeCase(deploymentSpec, c.sent.body) as {
+    readonly name?: string;
+  };
   return specOf(over(c.deployments.get(name)?.spec, given), c.refuse);
 }
 

@@ -97,10 +97,23 @@ export function keepEventsFor(services: readonly string[]): void {
 }
 
 /** The ids of a source's handlers: those at this node, and those of absent services that have handled it before. */
-function idsFor({ chainHandlers }: Pick<WriteContext, "chainHandlers">, prefix: string): string[] {
+function idsFor(
+  { chainHandlers }: Pick<QueryContext<OnChain, unknown, unknown>, "chainHandlers">,
+  prefix: string,
+): string[] {
   const here = handlers.filter(({ source }) => source === prefix).map(({ id }) => id);
   const others = [...absent].map((name) => `${name}/${prefix}`);
   return [...here, ...others.filter((id) => chainHandlers.get(id) !== undefined)];
+}
+
+/** Whether no service still has to handle the event, or to undo it. */
+export function isProcessed(
+  { chainHandlers }: Pick<QueryContext<OnChain, unknown, unknown>, "chainHandlers">,
+  source: string,
+): (event: ChainEvent) => boolean {
+  const all = idsFor({ chainHandlers }, source).map((id) => chainHandlers.get(id) ?? idle);
+  return ({ nth, state }) =>
+    all.every(({ taken, undo }) => (state === "reverted" ? !undo.includes(nth) : nth <= taken));
 }
 
 /** Wakes all handlers that have something to do. */
@@ -205,7 +218,8 @@ function shorten({ chainEvents }: Pick<WriteContext, "chainEvents">, event: Chai
   if (state === "reverted") return;
   const args = startOf(event.args, kept.textBytes, kept.items) as ChainEvent["args"];
   if (!isDeepStrictEqual(args, event.args)) {
-    chainEvents.set(newestFirst(source, nth), { ...event, args });
+    const raw = event.raw && { topics: event.raw.topics, data: null };
+    chainEvents.set(newestFirst(source, nth), { ...event, args, ...(raw && { raw }) });
   }
 }
 

@@ -25,12 +25,13 @@ const hexIn = (digits: number) =>
     .transform((text) => text.toLowerCase());
 
 const querySchema = z.object({
-  source: z.string().optional(),
+  source: z.string().optional().describe("`cluster`: the main events of jobs and workers"),
   name: z.string().optional(),
   contract: hexIn(40).optional(),
   block: whole.optional(),
   transaction: hexIn(64).optional(),
   state: z.enum(["confirmed", "reverted"]).optional(),
+  processed: z.stringbool().optional().describe("whether all services have handled it"),
   skip: whole.default(0),
   limit: whole.pipe(z.int().min(1).max(1_000)).default(100),
 });
@@ -77,10 +78,7 @@ export const events = base
       about: "events of contracts, newest first; `reverted`: the chain took it back",
       query: querySchema,
     },
-    ({ sources, chainEvents, query }) => {
-      const names = [...sources.entries()].map(([name]) => name);
-      return select(chainEvents, names, query);
-    },
+    (c) => select(c, c.query),
   )
   .query(
     "GET /api/v1/events/unprocessed",

@@ -8,6 +8,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { type ReportContext, table, z } from "../../framework/service.ts";
 import { readerOf } from "./abi.ts";
+import { inCluster } from "./clusterEvents.ts";
 import { forgottenOf, undoEvents, wakeHandlers } from "./handlers.ts";
 import { type Log, type LogReport, recentBlocks, type Seals, sealsOf } from "./seals.ts";
 import { chainWanted, newestFirst, onChain, place } from "./tables.ts";
@@ -24,6 +25,7 @@ export type Source = z.infer<typeof source>;
 export const tables = {
   ...onChain,
   chainWanted,
+  ...inCluster,
   sources: table(source, { guarded: true }),
   /** Keyed by source and member: the last report. */
   told: table(z.object({ version: z.int(), seals: z.record(z.string(), z.string()) }), {
@@ -146,6 +148,9 @@ function judge(
     alarms.set(id, { block: Number(other), sinceMs: now });
 }
 
+/** Members hold all events in memory, so longer data is stored only once, decoded. */
+const rawBytesMax = 512;
+
 function store(c: WriteContext<LogReport>, logs: readonly Log[], total: number): void {
   const { source: name } = c.input;
   const source = c.sources.get(name);
@@ -156,6 +161,7 @@ function store(c: WriteContext<LogReport>, logs: readonly Log[], total: number):
       source: name,
       nth,
       ...read({ topics, data }),
+      raw: { topics, data: data.length > 2 + 2 * rawBytesMax ? null : data },
       contract: source?.address ?? "",
       ...where,
       state: "confirmed",

@@ -16,6 +16,8 @@ export const chainEvent = z.object({
   args: z.record(z.string(), z.json()).nullable(),
   /** Why `args` is null. Events from earlier releases lack it. */
   mismatch: z.string().optional(),
+  /** The log as the contract wrote it; `data` is null if it is long. Events from earlier releases lack it. */
+  raw: z.object({ topics: z.array(z.string()), data: z.string().nullable() }).optional(),
   /** All hex is in lower case. */
   contract: z.string(),
   block: z.int(),

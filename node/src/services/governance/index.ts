@@ -2,7 +2,8 @@
  * The cluster's governance, as its contracts report it: balances and stakes, proposals, and the parameters in force. It
  * only reads: to act, a wallet signs a transaction and sends it to the chain.
  */
-import { type QueryContext, service } from "../../framework/service.ts";
+import { type QueryContext, type Rows, service } from "../../framework/service.ts";
+import type { Steps } from "../../store/steps.ts";
 import { type ChainEvent, onEvents } from "../events/handlers.ts";
 import { address } from "../signed.ts";
 import { jobFeeIn, onJobBook, onParams, parametersIn } from "./parameters.ts";
@@ -85,23 +86,16 @@ export const governance = withCallsToSign(base)
       about:
         "supply, stakes, rewards and parameters (JOB_FEE_BASIS_POINTS: hundredths of a percent); null where no such contract is followed",
     },
-    (c) => {
-      const { earnedPerUnit: _earned, ...stakes } = totalsIn(c);
-      const earnings = {
-        earnedPerToken: perToken(earnedNow(c)),
-        earnedPerTokenIn30Days: perToken(earnedLately(c)),
-      };
-      const ifFollowed = <Value>(source: keyof typeof contracts, value: Value) =>
-        isFollowed(c, source) ? value : null;
-      return {
-        supply: ifFollowed("clustertoken", supplyIn(c)),
-        stakes: ifFollowed("staking", { ...stakes, ...earnings }),
-        parameters: ifFollowed("clusterparams", {
-          ...parametersIn(c.parameterChanges),
-          ...(isFollowed(c, "jobbook") && { JOB_FEE_BASIS_POINTS: jobFeeIn(c) }),
-        }),
-      };
+    overviewOf,
+  )
+  .query(
+    "GET /api/v1/governance/stats",
+    {
+      open,
+      about:
+        "as /api/v1/governance, and the numbers of stakers and proposals; `circulating`: neither staked nor in the timelock",
     },
+    statsOf,
   )
   .query(
     "GET /api/v1/governance/accounts/:address",
@@ -145,3 +139,56 @@ export const governance = withCallsToSign(base)
       return { ...standing(c, proposal), ...c.proposed.get(id), voters: voters.reverse() };
     },
   );
+
+type Reading = QueryContext<typeof books, unknown, unknown>;
+
+function overviewOf(c: Reading) {
+  const { earnedPerUnit: _earned, ...stakes } = totalsIn(c);
+  const earnings = {
+    earnedPerToken: perToken(earnedNow(c)),
+    earnedPerTokenIn30Days: perToken(earnedLately(c)),
+  };
+  const ifFollowed = <Value>(source: keyof typeof contracts, value: Value) =>
+    isFollowed(c, source) ? value : null;
+  return {
+    supply: ifFollowed("clustertoken", supplyIn(c)),
+    stakes: ifFollowed("staking", { ...stakes, ...earnings }),
+    parameters: ifFollowed("clusterparams", {
+      ...parametersIn(c.parameterChanges),
+      ...(isFollowed(c, "jobbook") && { JOB_FEE_BASIS_POINTS: jobFeeIn(c) }),
+    }),
+  };
+}
+
+/** Some 0.3 ms of work. */
+const rowsAtOnce = 50;
+
+function* statsOf(c: Reading) {
+  const overview = overviewOf(c);
+  const { supply, stakes } = overview;
+  const held = (source: string) => {
+    const [, event] = c.chainEvents.entries(`${source}/`).next().value ?? [];
+    return BigInt((event && c.balances.get(event.contract)) ?? 0);
+  };
+  const noPrice = "the cluster knows no price of its token; see stakes.earnedPerTokenIn30Days";
+  return {
+    ...overview,
+    circulating: supply && String(BigInt(supply) - held("staking") - held("timelock")),
+    staked: stakes?.staked ?? null,
+    stakers: stakes && (yield* countOf(c.stakes, ({ staked }) => staked !== "0")),
+    proposals: isFollowed(c, "governor") ? yield* countOf(c.proposals, () => true) : null,
+    marketCap: null,
+    apr: null,
+    reasons: { marketCap: noPrice, apr: noPrice },
+  };
+}
+
+function* countOf<Row>(rows: Rows<Row>, counts: (row: Row) => boolean): Steps<number> {
+  let [looked, count] = [0, 0];
+  for (const [, row] of rows.entries()) {
+    count += Number(counts(row));
+    looked += 1;
+    if (looked % rowsAtOnce === 0) yield;
+  }
+  return count;
+}

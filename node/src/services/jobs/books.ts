@@ -3,13 +3,14 @@
  * the row that the contract relies on.
  */
 import { type TimerContext, table, value, z } from "../../framework/service.ts";
+import { inCluster, noteEvent } from "../events/clusterEvents.ts";
 import { onChain } from "../events/handlers.ts";
 import { parameterChanges } from "../governance/tables.ts";
 import { nonces } from "../signed.ts";
 import { type Judgement, judge } from "../workers/reputation.ts";
 import { reputation, workers } from "../workers/schema.ts";
 import { addUp, amounts } from "./amounts.ts";
-import { capacity } from "./capacity.ts";
+import { capacity, countUse } from "./capacity.ts";
 import {
   after,
   type Event,
@@ -44,6 +45,7 @@ export const books = {
   reputation,
   nonces,
   ...onChain,
+  ...inCluster,
   parameterChanges,
   /** The results' text output, by job. */
   outputs: table(z.string(), kept("outputs")),
@@ -75,6 +77,7 @@ export function happen(c: Books, job: Job, event: Event, by: string | null): Job
   if (moment === null) throw new Error(`${job.id} began before any block was confirmed`);
   const changed = after(job, event, moment);
   if (changed === null) return null;
+  if (by !== null && (by === job.worker || event.kind === "claimed")) noteUse(c, by);
   for (const [address, judgement] of judgementsOf(job, changed, event)) {
     const worker = c.workers.get(address);
     if (worker !== undefined) judge(c, worker, judgement);
@@ -84,6 +87,14 @@ export function happen(c: Books, job: Job, event: Event, by: string | null): Job
   if (isFinal(changed)) settle(c, changed);
   const reason = event.kind === "offered" ? event.reason : undefined;
   return write(c, job, changed, { event: event.kind, by, reason });
+}
+
+/** A job may begin and end between two heartbeats of its worker. */
+function noteUse(c: Books, address: string): void {
+  const worker = c.workers.get(address);
+  if (worker === undefined) return;
+  countUse(c, worker);
+  c.workers.set(address, { ...worker, countedMs: c.now });
 }
 
 function notePassed({ workers, now }: Books, { worker: address }: Job): void {
@@ -123,9 +134,22 @@ export function write(
   c.history.set(`${job.id}/${digits(written.events, 6)}`, row);
   c.totals.set(counted(c.totals.get() ?? noTotals, row, written));
   addUp(c, row, written);
+  announce(c, row, written);
   keep(c, before, written);
   planSoon(c);
   return written;
+}
+
+function announce(c: Books, { from, to, event }: Happening, job: Job): void {
+  const { id, creator, worker, reward, result } = job;
+  if (event === "created" || event === "funded") {
+    noteEvent(c, "JobCreated", { id, creator, reward });
+  } else if (from === "open" && isHeld(job)) {
+    noteEvent(c, "JobAssigned", { id, worker });
+  } else if (to === "submitted") {
+    // The job has all of a long result.
+    noteEvent(c, "JobCompleted", { id, worker, result: result[0] ?? null });
+  }
 }
 
 /** Writes a job without a row of history, as for signs of life. */

@@ -23,7 +23,7 @@ export function countUse(c: Books, { address, active, free, lastSeenMs, ...rest 
   const taken = atWork.reduce((sum, job) => sum + (job?.requirements?.cpu ?? 0), 0);
   const day = new Date(c.now).toISOString().slice(0, 10);
   const before = c.capacity.get(day) ?? { offered: 0, used: 0 };
-  const ms = c.now - lastSeenMs;
+  const ms = c.now - Math.max(lastSeenMs, rest.countedMs ?? 0);
   c.capacity.set(day, {
     offered: before.offered + cpu * ms,
     // The worker may have registered again, with less capacity than it is using.

@@ -28,7 +28,10 @@ export const page = {
 };
 
 export const wanted = z.object({
-  status: z.enum([...status.options, "paused"]).optional(),
+  status: z
+    .enum([...status.options, "paused", "pending", "completed"])
+    .optional()
+    .describe("`pending`: open; `completed`: with a result that stands or is reviewed"),
   creator: address.optional(),
   worker: address.optional(),
   /** Jobs that are decided, but whose money is still in the contract. Anyone may submit the proof. */
@@ -38,6 +41,12 @@ export const wanted = z.object({
     .string()
     .regex(/^\d{1,78}$/)
     .optional(),
+  minReputation: z.coerce
+    .number()
+    .int()
+    .min(0)
+    .optional()
+    .describe("jobs that ask for at least this"),
   ...page,
 });
 
@@ -56,6 +65,8 @@ export function queueOf(c: PlanTables & { readonly totals: Single<Totals>; reado
   };
 }
 
+const completed: readonly string[] = ["submitted", "disputed", "confirmed"];
+
 /** Some 0.5 ms of work. */
 const jobsAtOnce = 50;
 
@@ -64,12 +75,14 @@ export function* listed(
   c: Described,
   { skip, limit, ...filter }: z.output<typeof wanted>,
 ): Steps<ReturnType<typeof viewOf>[]> {
-  const { status: wantedStatus, creator, worker, unsettled, minReward } = filter;
+  const { creator, worker, unsettled, minReward, minReputation } = filter;
+  const wantedStatus = filter.status === "pending" ? "open" : filter.status;
+  const isCompleted = wantedStatus === "completed";
   const places = [
     ...(unsettled === true ? ["unsettled/"] : []),
     ...(worker === undefined ? [] : [`worker/${worker}/`]),
     ...(creator === undefined ? [] : [`creator/${creator}/`]),
-    ...(wantedStatus === undefined ? [] : [`status/${wantedStatus}/`]),
+    ...(wantedStatus === undefined || isCompleted ? [] : [`status/${wantedStatus}/`]),
     "all/",
   ];
   const found = [];
@@ -82,6 +95,8 @@ export function* listed(
     const isAsked = places.slice(1, -1).every((other) => c.lookup.has(other + nth));
     if (!isAsked) continue;
     if (minReward !== undefined && BigInt(jobAt(c, id).reward) < BigInt(minReward)) continue;
+    if (minReputation !== undefined && jobAt(c, id).minReputation < minReputation) continue;
+    if (isCompleted && !completed.includes(jobAt(c, id).status)) continue;
     passed += 1;
     if (passed > skip) found.push(viewOf(c, jobAt(c, id)));
   }

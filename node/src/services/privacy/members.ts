@@ -9,6 +9,8 @@ import type { KeyRing } from "./keys.ts";
 export const books = {
   /** Members that should not relay, by their wallets. */
   resting: table(z.literal(true), { guarded: true }),
+  /** Where an operator says that members are, by their wallets. Nothing checks it. */
+  regions: table(z.string(), { guarded: true }),
 };
 export type MemberContext = At<typeof books>;
 

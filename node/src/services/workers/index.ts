@@ -6,13 +6,14 @@ import { service, z } from "../../framework/service.ts";
 import { type ChainEvent, onEvents } from "../events/handlers.ts";
 import { countUse } from "../jobs/capacity.ts";
 import { planSoon } from "../jobs/planning.ts";
+import { newsOf } from "../jobs/views.ts";
 import { address, speakerOf, spoken } from "../signed.ts";
 import { type Books, books, count, page } from "./books.ts";
 import { type Beat, beatBody, withDevices } from "./devices.ts";
 import { judge } from "./reputation.ts";
 import { amount, announced, capabilities, type Worker } from "./schema.ts";
+import { isOnline, leaseMs, viewOf, type WorkerView } from "./view.ts";
 
-const leaseMs = 30_000;
 const forgottenMs = 600_000;
 /** How long a worker that registered on the chain, which costs next to nothing, may take until it is first heard. */
 const awaitedMs = 86_400_000;
@@ -160,25 +161,38 @@ export const workers = withDevices(base, beat)
         ...page,
         verifiedOnly: z.stringbool().optional(),
         activeOnly: z.stringbool().optional(),
+        onlineOnly: z.stringbool().optional().describe("active, or just registered on the chain"),
         minReputation: count.default(0),
         minVramMb: vramMb,
         gpuModel: z.string().optional(),
       }),
     },
-    ({ workers, query }) => {
-      const { skip, limit, verifiedOnly, activeOnly, minReputation, minVramMb, gpuModel } = query;
-      return [...workers.entries()]
+    function* (c) {
+      const { skip, limit, verifiedOnly, activeOnly, onlineOnly, minReputation } = c.query;
+      const { minVramMb, gpuModel } = c.query;
+      const found = [...c.workers.entries()]
         .map(([, worker]) => worker)
         .filter(({ verified }) => verified || verifiedOnly !== true)
         .filter(({ active }) => active || activeOnly !== true)
+        .filter((worker) => onlineOnly !== true || isOnline(worker, c.now))
         .filter(({ reputation }) => reputation >= minReputation)
         .filter(({ capabilities: offered }) => offered.vramMb >= minVramMb)
         .filter(
           ({ capabilities: offered }) => gpuModel === undefined || offered.gpuModel === gpuModel,
-        )
-        .slice(skip, skip + limit);
+        );
+      const views: WorkerView[] = [];
+      for (const worker of found.slice(skip, skip + limit)) {
+        // Each view reads all jobs of its worker.
+        if (views.length > 0) yield;
+        views.push(viewOf(c, worker));
+      }
+      return views;
     },
   )
+  .watch("GET /api/v1/workers/live", ({ workers }) => newsOf(workers), {
+    open,
+    about: "a stream of all changes of workers from now on",
+  })
   .query(
     "GET /api/v1/workers/stats/overview",
     { open, about: "the number of workers, and their reputations" },
@@ -199,7 +213,10 @@ export const workers = withDevices(base, beat)
     },
   )
   .query("GET /api/v1/workers/:address", { open, about: "one worker" }, (c) => {
-    return c.workers.get(c.params.address.toLowerCase()) ?? c.refuse(404, "worker.unknown");
+    return viewOf(
+      c,
+      c.workers.get(c.params.address.toLowerCase()) ?? c.refuse(404, "worker.unknown"),
+    );
   })
   .query(
     "GET /api/v1/workers/:address/reputation-history",

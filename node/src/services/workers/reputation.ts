@@ -2,6 +2,7 @@
  * A worker's reputation. Only this file changes a score, and each change has a row of history. Their sum is the score.
  */
 import type { TimerContext } from "../../framework/service.ts";
+import { type Noting, noteEvent } from "../events/clusterEvents.ts";
 import { type Followed, followedIn } from "../governance/parameters.ts";
 import type { parameterChanges } from "../governance/tables.ts";
 import { changeId, type reputation, type Worker, type workers } from "./schema.ts";
@@ -16,7 +17,8 @@ type Books = Pick<
     unknown
   >,
   "workers" | "reputation" | "parameterChanges" | "now"
->;
+> &
+  Noting;
 
 export type Judgement = {
   readonly job?: string;
@@ -70,6 +72,13 @@ export function judge(c: Books, worker: Worker, judgement: Judgement): Worker {
   const change = { delta: score - before, reputation: score, reason, quality, job, atMs: c.now };
   c.reputation.set(changeId(worker.address, changes), change);
   c.workers.set(worker.address, judged);
+  const { address } = worker;
+  if (reason === "registered") noteEvent(c, "WorkerRegistered", { worker: address });
+  if (reason === "verified")
+    noteEvent(c, "WorkerVerified", { worker: address, by: worker.verifiedBy });
+  if (reason !== "registered" && score !== before) {
+    noteEvent(c, "ReputationUpdated", { worker: address, before, reputation: score, reason, job });
+  }
   return judged;
 }
 

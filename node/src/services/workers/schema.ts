@@ -59,6 +59,8 @@ export const worker = z.object({
   free: z.boolean(),
   /** Measured by the leader's clock, like all times here that end in Ms. */
   lastSeenMs: z.number(),
+  /** When it last began or ended a job. Its use is counted up to then, or up to `lastSeenMs` if that is later. */
+  countedMs: z.number().optional(),
   /** When it last ignored an offer; null if it never did. */
   passedMs: z.number().nullable(),
   registeredMs: z.number(),

@@ -91,7 +91,7 @@ test("what a client says twice is refused, and so is a status that nothing leads
   const response = await createApp(fixture()).request("/api/jobs/j1/status", init);
   expect(await response.json()).toMatchObject({
     status: 409,
-    detail: expect.stringMatching(/^status: expected open, assigned, /),
+    detail: expect.stringMatching(/^status: expected open, pending, /),
   });
 });
 

@@ -72,3 +72,17 @@ test("of what workers offer, the part that jobs take is counted as time goes on"
   // One core of four was used for two thirds of the time.
   expect(overview().capacity.usedShare).toBeCloseTo(1 / 6);
 });
+
+test("a job between two heartbeats counts as use for the time that it ran", async () => {
+  const { register, create, say, cluster, get } = createMarket();
+  register(ann);
+  const id = create();
+  await cluster.advance(1_000);
+  const { fence } = say(ann, `POST /api/v1/jobs/${id}/claim`).body as { fence: number };
+  await cluster.advance(2_000);
+  say(ann, `POST /api/v1/jobs/${id}/complete`, { fence, result: [], exitCode: 0 });
+  await cluster.advance(7_000);
+  say(ann, "POST /api/v1/workers/heartbeat");
+  // One of two cores, for two of ten seconds.
+  expect(get("/api/v1/jobs/stats/overview")).toMatchObject({ capacity: { usedShare: 0.1 } });
+});

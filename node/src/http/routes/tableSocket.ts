@@ -1,0 +1,100 @@
+/**
+ * A watched table over a WebSocket, for clients that read no server-sent events. Each of those events is one message:
+ * `{"event": "change", "id": 17, "changes": […]}`. The route itself checks permissions and makes the events.
+ *
+ * Liveness assumes: a client that takes nothing loses its stream when others need the room.
+ */
+import { type IncomingMessage, STATUS_CODES } from "node:http";
+import type { Duplex } from "node:stream";
+import { type WebSocket, WebSocketServer } from "ws";
+
+/** For all streams together. */
+const unsentBytesMax = 32 * 1_024 * 1_024;
+/** Close codes (RFC 6455 §7.4.1). */
+const [ended, goingAway] = [1000, 1001];
+
+export type TableSockets = ReturnType<typeof serveTableSockets>;
+
+/** @param answer the app's own handler for requests */
+export function serveTableSockets(
+  answer: (request: Request, env: { incoming: IncomingMessage }) => Response | Promise<Response>,
+  streamsMax = 256,
+) {
+  const server = new WebSocketServer({ noServer: true, maxPayload: 1, perMessageDeflate: false });
+
+  /** The clients with the most unsent bytes are cut off first. */
+  function makeRoom(): void {
+    const behind = [...server.clients].filter(
+      (client) => client.readyState === client.OPEN && client.bufferedAmount > 0,
+    );
+    let unsent = 0;
+    for (const client of behind.sort((one, other) => one.bufferedAmount - other.bufferedAmount)) {
+      unsent += client.bufferedAmount;
+      if (unsent > unsentBytesMax) client.terminate();
+    }
+  }
+
+  async function pass(reader: ReadableStreamDefaultReader<Uint8Array>, client: WebSocket) {
+    // Each piece of the stream has whole events.
+    for (let piece = await reader.read(); !piece.done; piece = await reader.read()) {
+      makeRoom();
+      const events = Buffer.from(piece.value).toString().split("\n\n").slice(0, -1);
+      await Promise.all(events.map((event) => send(client, event)));
+    }
+    client.close(ended);
+  }
+
+  return {
+    async welcome(request: IncomingMessage, socket: Duplex, head: Buffer): Promise<void> {
+      const headers = new Headers({ accept: "text/event-stream" });
+      for (const name of ["authorization", "origin", "last-event-id"]) {
+        const value = request.headers[name];
+        if (typeof value === "string") headers.set(name, value);
+      }
+      const asked = new Request(`http://member${request.url}`, { headers });
+      const response = await answer(asked, { incoming: request });
+      // Another route may take precedence over a watch with parameters in its path.
+      const isStream = response.headers.get("content-type") === "text/event-stream";
+      const reader = isStream ? response.body?.getReader() : undefined;
+      if (reader === undefined) return refuse(socket, response.status, await response.text());
+      const stop = () => void reader.cancel().catch(() => undefined);
+      if (socket.destroyed) return stop();
+      socket.once("close", stop);
+      if (server.clients.size >= streamsMax) return refuse(socket, 503, tooMany);
+      server.handleUpgrade(request, socket, head, (client) => {
+        client.on("error", () => client.terminate());
+        pass(reader, client).catch(() => client.terminate());
+      });
+    },
+    close(): void {
+      for (const client of server.clients) client.close(goingAway);
+    },
+  };
+}
+
+const tooMany = JSON.stringify({
+  status: 503,
+  code: "node.overloaded",
+  outcome: "definite",
+  detail: "there are too many such WebSockets: expected another member, or server-sent events",
+});
+
+/** Resolves once the connection has taken it. */
+function send(client: WebSocket, event: string): Promise<unknown> {
+  const [, kind, id, data] = /^event: (\w+)\nid: (\d+)\ndata: \{(.*)$/s.exec(event) ?? [];
+  return new Promise((resolve) => {
+    // The stream's sign of life.
+    if (data === undefined) client.ping(undefined, undefined, resolve);
+    else client.send(`{"event":"${kind}","id":${id},${data}`, resolve);
+  });
+}
+
+function refuse(socket: Duplex, status: number, problem: string): void {
+  const head = [
+    `HTTP/1.1 ${status} ${STATUS_CODES[status]}`,
+    "content-type: application/problem+json",
+    `content-length: ${Buffer.byteLength(problem)}`,
+    "connection: close",
+  ];
+  socket.end(`${head.join("\r\n")}\r\n\r\n${problem}`, () => socket.destroy());
+}

@@ -1,0 +1,41 @@
+/**
+ * The main events of jobs and workers. They happen in the cluster, not on a chain, and are listed like a contract's
+ * under the source `cluster`. Only the last ones are stored: the histories of jobs and workers have all.
+ */
+import { type TimerContext, table, value, z } from "../../framework/service.ts";
+import { newestFirst } from "./tables.ts";
+
+export const clusterSource = "cluster";
+const keptMax = 10_000;
+
+export const clusterEventName = z.enum([
+  "WorkerRegistered",
+  "WorkerVerified",
+  "JobCreated",
+  "JobAssigned",
+  "JobCompleted",
+  "ReputationUpdated",
+]);
+
+const clusterEvent = z.object({
+  /** Counts from 1. */
+  nth: z.int(),
+  name: clusterEventName,
+  args: z.record(z.string(), z.union([z.string(), z.number(), z.null()])),
+  atMs: z.number(),
+});
+type ClusterEvent = z.output<typeof clusterEvent>;
+
+/** For services that note or list such events: add these to their own tables. */
+export const inCluster = {
+  clusterEvents: table(clusterEvent, { key: "dstack-cluster/events/cluster", guarded: true }),
+  clusterEventCount: value(z.int(), { key: "dstack-cluster/events/clusterCount", guarded: true }),
+};
+export type Noting = Pick<TimerContext<typeof inCluster, unknown>, keyof typeof inCluster | "now">;
+
+export function noteEvent(c: Noting, name: ClusterEvent["name"], args: ClusterEvent["args"]): void {
+  const nth = (c.clusterEventCount.get() ?? 0) + 1;
+  c.clusterEventCount.set(nth);
+  c.clusterEvents.set(newestFirst(clusterSource, nth), { nth, name, args, atMs: c.now });
+  if (nth > keptMax) c.clusterEvents.delete(newestFirst(clusterSource, nth - keptMax));
+}

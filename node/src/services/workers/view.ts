@@ -1,0 +1,35 @@
+/** Workers as clients see them. */
+import type { Rows } from "../../framework/service.ts";
+import type { Job } from "../jobs/schema.ts";
+import type { Worker } from "./schema.ts";
+
+/** How long a sign of life counts. */
+export const leaseMs = 30_000;
+
+type Tables = { readonly jobs: Rows<Job>; readonly lookup: Rows<string>; readonly now: number };
+
+export type WorkerView = ReturnType<typeof viewOf>;
+
+export function viewOf({ jobs, lookup, now }: Tables, worker: Worker) {
+  const taken = { jobs: 0, cpu: 0, memoryMb: 0 };
+  for (const [, id] of lookup.entries(`held/${worker.address}/`)) {
+    const { cpu = 0, memoryMb = 0 } = jobs.get(id)?.requirements ?? {};
+    taken.jobs += 1;
+    taken.cpu += cpu;
+    taken.memoryMb += memoryMb;
+  }
+  const { cpu, memoryMb } = worker.capabilities;
+  return {
+    ...worker,
+    isOnline: isOnline(worker, now),
+    /** What the jobs need that it has, or was offered. */
+    taken,
+    /** From 0 to 1: the share that is taken of its cores or its memory, whichever is larger. */
+    load: Math.min(1, Math.max(taken.cpu / cpu, taken.memoryMb / memoryMb)),
+  };
+}
+
+/** A first registration on the chain is a sign of life here, though the worker gets no jobs until it is heard. */
+export function isOnline({ active, lastSeenMs }: Worker, now: number): boolean {
+  return active || now < lastSeenMs + leaseMs;
+}

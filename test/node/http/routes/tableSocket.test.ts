@@ -1,0 +1,62 @@
+/** Watched tables over WebSockets. */
+import { once } from "node:events";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { expect, onTestFinished, test } from "vitest";
+import { WebSocket } from "ws";
+import { createApp } from "../../../../node/src/http/app.ts";
+import { asksForTable } from "../../../../node/src/http/routes/serviceRoutes.ts";
+import { serveTableSockets } from "../../../../node/src/http/routes/tableSocket.ts";
+import { loneStore } from "../../../support/loneStore.ts";
+import { fixture } from "../fixture.ts";
+
+async function serve(store = loneStore()) {
+  const streams = new Set<() => void>();
+  const subscribe: typeof store.subscribe = (listener) => {
+    const stop = store.subscribe(listener);
+    streams.add(listener);
+    return () => [stop(), streams.delete(listener)];
+  };
+  const parts = fixture({ store: { ...store, subscribe } });
+  const app = createApp(parts);
+  const sockets = serveTableSockets(app.fetch, 2);
+  const server = createServer({ shouldUpgradeCallback: asksForTable(parts.services) });
+  await once(server.on("upgrade", sockets.welcome).listen(0, "127.0.0.1"), "listening");
+  onTestFinished(() => void server.close());
+  const { port } = server.address() as AddressInfo;
+  return { app, sockets, streams, open: () => new WebSocket(`ws://127.0.0.1:${port}/flags`) };
+}
+
+test("a client gets the table, then its changes, and leaves nothing behind", async () => {
+  const { app, open, streams } = await serve();
+  const messages: unknown[] = [];
+  const client = open().on("message", (data) => messages.push(JSON.parse(String(data))));
+  await once(client, "open");
+  const body = JSON.stringify({ on: true });
+  expect((await app.request("/flags/dark", { method: "PUT", body })).ok).toBe(true);
+  await expect
+    .poll(() => messages)
+    .toMatchObject([
+      { event: "state", rows: {} },
+      { event: "change", id: expect.any(Number), changes: [{ id: "dark" }] },
+    ]);
+  client.terminate();
+  await expect.poll(() => streams.size).toBe(0);
+});
+
+test("it needs the route's permission", async () => {
+  const { open, streams } = await serve(loneStore({ rootPassword: "its hash" }));
+  const [error] = await once(open(), "error");
+  expect([error.message, streams.size]).toEqual([expect.stringContaining("401"), 0]);
+});
+
+test("a client beyond the limit is refused, and the others are told when the node goes away", async () => {
+  const { open, sockets, streams } = await serve();
+  const clients = [open(), open()];
+  await Promise.all(clients.map((client) => once(client, "open")));
+  expect((await once(open(), "error"))[0].message).toContain("503");
+  const codes = Promise.all(clients.map(async (client) => (await once(client, "close"))[0]));
+  sockets.close();
+  expect(new Set(await codes)).toEqual(new Set([1001]));
+  await expect.poll(() => streams.size).toBe(0);
+});

@@ -1,0 +1,39 @@
+/** The events of jobs and workers, beside those of contracts. */
+import { expect, test } from "vitest";
+import { service, z } from "../../../../node/src/framework/service.ts";
+import { inCluster, noteEvent } from "../../../../node/src/services/events/clusterEvents.ts";
+import { events } from "../../../../node/src/services/events/index.ts";
+import { inMemory } from "../../../../node/src/testing/inMemory.ts";
+
+const noting = service("noting", inCluster).command(
+  "POST /note",
+  { body: z.int().optional() },
+  (c) => {
+    if (c.body !== undefined) c.clusterEventCount.set(c.body);
+    noteEvent(c, "JobAssigned", { id: "j1" });
+  },
+);
+
+function begin() {
+  const cluster = inMemory([events, noting]);
+  const listed = (query: object): number[] =>
+    cluster.call("GET /api/v1/events", { query }).body.map(({ nth }: { nth: number }) => nth);
+  cluster.call("POST /note");
+  return { cluster, listed };
+}
+
+test("they are found by their name, unless a followed contract has that event", () => {
+  const { cluster, listed } = begin();
+  expect([listed({ name: "JobAssigned" }), listed({})]).toEqual([[1], []]);
+  const body = { address: `0x${"11".repeat(20)}`, events: ["event JobAssigned(uint256 id)"] };
+  cluster.call("PUT /api/v1/events/sources/:name", { params: { name: "mine" }, body });
+  expect([listed({ name: "JobAssigned" }), listed({ source: "cluster" })]).toEqual([[], [1]]);
+});
+
+test("the last 10,000 are stored, the newest first", () => {
+  const { cluster, listed } = begin();
+  cluster.call("POST /note", { body: 9_999 });
+  expect(listed({ source: "cluster" })).toEqual([10_000, 1]);
+  cluster.call("POST /note");
+  expect(listed({ source: "cluster" })).toEqual([10_001, 10_000]);
+});
