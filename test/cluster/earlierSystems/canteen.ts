@@ -1,0 +1,157 @@
+/** Canteen: containers on operators' nodes, directed by a contract. */
+import { expect } from "vitest";
+import { createClient } from "../../../node/client/index.ts";
+import type { counter } from "../../../node/src/services/counter/index.ts";
+import { membershipReader } from "../../../scripts/testbed/chain/membership.ts";
+import { elsewhere, leftOut, type Row, row } from "./row.ts";
+import {
+  ask,
+  atEach,
+  call,
+  chain,
+  cluster,
+  having,
+  here,
+  logOf,
+  pluck,
+  read,
+  shows,
+  soon,
+  there,
+  third,
+  urlOf,
+} from "./scene.ts";
+import { image, order } from "./stories.ts";
+
+const replicas = "test/containers/deployments/replicas.test.ts";
+const connected = { connected: true, roundTripMs: expect.any(Number) };
+
+export const canteen: readonly Row[] = [
+  row("C1", "members find each other by the contract, and talk", async () => {
+    const wallets = await pluck("/members", "wallet");
+    const { wallet } = (await read("/status")).node;
+    const others = wallets.filter((one) => one !== wallet);
+    await shows("/peers", having(...others.map((one) => ({ wallet: one, ...connected }))));
+  }),
+  row(
+    "C2",
+    "a contract's events deploy, scale and remove",
+    async () => {
+      await order("deploy", "shop", image, 2, "");
+      await order("setReplicas", "shop", 3);
+      await shows("/api/v1/deployments/shop", { by: "contract", image, spec: { replicas: 3 } });
+      await order("remove", "shop");
+      await shows("/api/v1/deployments/shop", { status: 404 });
+    },
+    elsewhere("test/cluster/deploymentBook.test.ts", "what the book's owner deploys, scales"),
+  ),
+  row(
+    "C3",
+    "members run containers",
+    elsewhere(replicas, "three replicas of an image that was built"),
+  ),
+  row(
+    "C4",
+    "a member's memory is published encrypted, and still counts",
+    elsewhere("test/node/services/deployments/deployments.test.ts", "keep their capacity sealed"),
+  ),
+  row("C5", "its four variables configure a node", async () => {
+    expect(logOf(third)).toContain("BLOCKCHAIN_PROVIDER: read as RPC_URLS");
+    const { node, chain } = await read("/status", third);
+    expect(chain.contract).toBe(cluster.deployment.contract);
+    await shows("/peers", having({ wallet: node.wallet, connected: true }));
+  }),
+  row("C6", "each node registers itself on the chain", async () => {
+    const { members } = await membershipReader(chain(), cluster.deployment.contract).membership();
+    const wallets = (await atEach("/status")).map(({ node }) => node.wallet);
+    expect(members.map(({ wallet }) => wallet).sort()).toEqual(wallets.sort());
+  }),
+  row(
+    "C7",
+    "operators choose memory and ports by flags",
+    async () => {
+      const { wallet } = (await read("/status", third)).node;
+      expect(await read("/members")).toEqual(having({ wallet, endpoint: urlOf(third) }));
+    },
+    elsewhere("test/node/config/otherNames.test.ts", "options win over variables"),
+  ),
+  row("C8", "one command lists members, containers and room"),
+  row(
+    "C9",
+    "a deployment becomes containers, which follow it",
+    elsewhere(replicas, "a member that is killed is replaced"),
+  ),
+  row("C10", "a client library calls the members", async () => {
+    const client = createClient({ members: [urlOf(here)] }).service<typeof counter>();
+    const { value } = await client.call("POST /increment");
+    expect(await read("/counter")).toMatchObject({ value });
+  }),
+  row(
+    "C11",
+    "images are pulled and started, and their health is watched",
+    elsewhere(replicas, "one that is unhealthy is started anew"),
+    elsewhere("test/containers/deployments/registry.test.ts", "what a registry does not have"),
+  ),
+  row("C12", "/status names the node, as the others know it", async () => {
+    const { wallet, instanceId } = (await read("/status", here)).node;
+    expect(await read("/members")).toEqual(having({ wallet, instanceId }));
+  }),
+  row("C13", "/peers lists the connected members", () =>
+    shows("/peers", [connected, connected], third),
+  ),
+  row(
+    "C14",
+    "/containers lists what runs",
+    async () => {
+      expect(await read("/containers")).toEqual([]);
+    },
+    elsewhere(replicas, "three replicas of an image that was built"),
+  ),
+  row("C15", "/deploy deploys by hand", async () => {
+    await call("POST /deploy", { image: "nginx:latest", resources: { memory_mb: 96 } });
+    await shows("/api/v1/deployments/nginx", { spec: { resources: { memoryMb: 96 } } });
+    await call("DELETE /api/v1/deployments/nginx");
+  }),
+  row(
+    "C16",
+    "usual faults are named with their remedies",
+    elsewhere("test/node/config/config.test.ts", "all problems come at once"),
+    elsewhere("test/scripts/commands/doctor/local.test.ts", "a socket without an engine is ill"),
+    elsewhere("test/cluster/deploy.test.ts", "the doctor says what is ill in one line"),
+  ),
+  row("C17", "debug logging adds lines", async () => {
+    const headers = { "x-request-id": "find-me" };
+    for (const at of [there, third]) await call("GET /counter", undefined, { at, headers });
+    await soon(() => logOf(third)).toMatch(/"level":"debug".*find-me/);
+    expect(logOf(there)).not.toContain("find-me");
+  }),
+  row("C18", "two members see their traffic grow", async () => {
+    const { received } = await read("/peers/stats");
+    await call("POST /increment");
+    await soon(async () => (await read("/peers/stats")).received.bytes).toBeGreaterThan(
+      received.bytes,
+    );
+  }),
+  row(
+    "C19",
+    "a page shows members and deployments, and deploys",
+    async () => {
+      const { answer } = await ask("GET /", undefined, { headers: { accept: "text/html" } });
+      expect(answer).toContain("console/app.js");
+    },
+    elsewhere(
+      "test/containers/deployments/console.test.ts",
+      "what is asked for runs on all members",
+    ),
+  ),
+  row("C20", "the contract's calls have events, and carry ports", async () => {
+    await order("deploy", "door", image, 1, '{"ports": [{"port": 80}]}');
+    await shows("/api/v1/deployments/door", { spec: { ports: [{ port: 80 }] } });
+    await order("remove", "door");
+    await shows("/api/v1/events?source=deploymentbook&limit=2", [
+      { name: "ImageRemoved", args: { name: "door" } },
+      { name: "ImageDeployment", args: { name: "door", image } },
+    ]);
+  }),
+  row("C21", "hardhat and Python", leftOut("anvil and Node.js do the same job")),
+];

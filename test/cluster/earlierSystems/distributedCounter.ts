@@ -1,0 +1,177 @@
+/** The distributed counter: three members with keys from dstack, whose leader a contract names. */
+import { DstackClient } from "@phala/dstack-sdk";
+import { expect } from "vitest";
+import { main as status } from "../../../scripts/commands/status.ts";
+import { main as verify } from "../../../scripts/commands/verify/main.ts";
+import { membershipReader } from "../../../scripts/testbed/chain/membership.ts";
+import { guestSocket } from "../../../scripts/testbed/cluster/layout.ts";
+import { readRecord } from "../../../scripts/testbed/cluster/record.ts";
+import { elsewhere, late, type Row, row } from "./row.ts";
+import {
+  ask,
+  atEach,
+  call,
+  chain,
+  cluster,
+  having,
+  here,
+  type Json,
+  leader,
+  pluck,
+  read,
+  shows,
+  soon,
+  there,
+  third,
+  urlOf,
+} from "./scene.ts";
+import { failover, withPermissions } from "./stories.ts";
+
+const contract = () => membershipReader(chain(), cluster.deployment.contract);
+const local = () => ["--data-dir", cluster.layout.dataDir];
+const agent = () =>
+  new DstackClient(guestSocket(readRecord(cluster.layout.record)?.socketDir ?? "", "node2"));
+const follower = async () => ((await leader()) === here ? there : here);
+
+export const distributedCounter: readonly Row[] = [
+  row("D1", "/status names one leader", async () => {
+    const roles = async () => (await atEach("/status")).map(({ role }) => role).sort();
+    await soon(roles).toEqual(["follower", "follower", "leader"]);
+  }),
+  row("D2", "/counter has what was added", async () => {
+    const { value } = await read("/counter");
+    await call("POST /increment", { by: 5 });
+    expect(await read("/counter")).toMatchObject({ value: value + 5 });
+  }),
+  row("D3", "a follower forwards /increment, or names the leader", async () => {
+    const asked = async () =>
+      (await ask("POST /increment?forward=false", {}, { at: await follower() })).status;
+    await soon(asked).toBe(421);
+    const { value } = await call("POST /increment", {}, { at: await follower() });
+    expect(await read("/counter", third)).toMatchObject({ value });
+  }),
+  row("D4", "/members lists the contract's members", async () => {
+    const { members } = await contract().membership();
+    expect(await pluck("/members", "wallet")).toEqual(members.map(({ wallet }) => wallet));
+  }),
+  row("D5", "/log has each increment", async () => {
+    const { index, value } = await call("POST /increment");
+    await shows(`/log?from=${index}&limit=1`, { entries: [{ index, result: value }] });
+  }),
+  row("D6", "/health is well at every member", async () => {
+    expect(await atEach("/health")).toMatchObject(Array(3).fill({ ok: true }));
+  }),
+  row("D7", "/wallet-info names the wallet that the contract lists", async () => {
+    const { address, instance_id: instanceId } = await read("/wallet-info", here);
+    expect(await read("/members")).toEqual(having({ wallet: address, instanceId }));
+    expect((await contract().membership()).members).toEqual(having({ wallet: address }));
+  }),
+  row("D8", "each member has a token of the membership contract", async () => {
+    for (const { tokenId, wallet } of await read("/members")) {
+      expect(await contract().token(BigInt(tokenId))).toMatchObject({ wallet, revoked: false });
+    }
+  }),
+  row(
+    "D9",
+    "a node derives the same wallet again, without a key among its settings",
+    late(async () => {
+      const before = await pluck("/members", "wallet");
+      const { lost } = await failover();
+      expect(before).toContain((await read("/wallet-info", lost)).address);
+    }),
+  ),
+  row("D10", "the others have verified a member's quote", async () => {
+    const verdicts = async () => (await pluck("/members", "attestation")).sort();
+    await soon(verdicts).toEqual(["self", "verified", "verified"]);
+  }),
+  row("D11", "dstack's SDK gets equal keys and a quote from the simulator", async () => {
+    const [one, again] = [await agent().getKey("mine"), await agent().getKey("mine")];
+    expect([one.key.length, one.key]).toEqual([32, again.key]);
+    expect((await agent().getQuote("hello")).quote).toContain(Buffer.from("hello").toString("hex"));
+  }),
+  row(
+    "D12",
+    "two votes of no confidence replace a dead leader",
+    late(async () => {
+      const { lost, value, raised, mandates } = await failover();
+      expect(raised.value).toBe(value + 1);
+      expect(raised.leader).not.toBe(urlOf(lost));
+      const { voters } = mandates.find(({ reason }: Json) => reason === "no-confidence");
+      expect(voters.length).toBeGreaterThanOrEqual(2);
+    }),
+  ),
+  row("D13", "all members have the same log", async () => {
+    const { index } = await call("POST /increment");
+    const hashes = async () =>
+      (await atEach(`/log?from=${index}&limit=1`)).map(({ entries }) => entries[0]?.hash);
+    await soon(hashes).not.toContain(undefined);
+    expect(new Set(await hashes()).size).toBe(1);
+  }),
+  row(
+    "D14",
+    "one command starts three nodes",
+    elsewhere("test/cluster/commands/start.test.ts", "a cluster counts until Ctrl-C"),
+  ),
+  row("D15", "one command tests the cluster", async () => {
+    await soon(async () => (await status(local())).exitCode).toBe(0);
+  }),
+  row("D16", "one command tests the enclaves", async () => {
+    const { instance_id: id } = await agent().info();
+    expect((await read("/wallet-info")).instance_id).toContain(id);
+    await soon(async () => (await verify(["--root", "dev", ...local()])).exitCode).toBe(0);
+  }),
+  row(
+    "D17",
+    "failures are simulated by a command",
+    elsewhere("test/cluster/commands/fault.test.ts", "a cluster bears each fault in turn"),
+  ),
+  row(
+    "D18",
+    "a member that was killed has its state again",
+    late(async () => {
+      const { lost, raised } = await failover();
+      await shows("/counter?consistency=local", { value: raised.value }, lost);
+    }),
+    elsewhere("test/cluster/cluster.test.ts", "a restart of all three keeps the value"),
+  ),
+  row("D19", "Prometheus counts increments", async () => {
+    await call("POST /increment", {}, { at: there });
+    expect(await read("/metrics")).toMatch(/http_requests_total\{.*"\/increment".*\} [1-9]/);
+  }),
+  row(
+    "D20",
+    "with permissions on, a call needs a token",
+    late(() =>
+      withPermissions(async ({ root, anna }) => {
+        const statusOf = async (headers: Json) =>
+          (await ask("GET /counter", undefined, { at: there, headers })).status;
+        await soon(() => statusOf({})).toBe(401);
+        await soon(() => statusOf({ authorization: anna })).toBe(403);
+        expect(await statusOf({ authorization: root })).toBe(200);
+      }),
+    ),
+  ),
+  row(
+    "D21",
+    "a release is deployed to dstack's machines, here simulated ones",
+    elsewhere("test/cluster/deploy.test.ts", "a release becomes three members"),
+  ),
+  row("D22", "followers share the reads; one leader at a time is the point", async () => {
+    const { value } = await call("POST /increment");
+    await shows("/counter?consistency=local", { value, consistency: "local" }, await follower());
+  }),
+  row(
+    "D23",
+    "start, latency and memory are measured",
+    elsewhere("test/cluster/commands/bench.test.ts", "a short run measures every load"),
+  ),
+  row(
+    "D24",
+    "the doctor examines a local cluster",
+    elsewhere("test/cluster/jobs.test.ts", "the doctor finds the local cluster well"),
+    elsewhere(
+      "test/scripts/commands/doctor/local.test.ts",
+      "processes that the record has forgotten",
+    ),
+  ),
+];

@@ -1,0 +1,91 @@
+/**
+ * Every feature of the five systems whose clients this cluster serves. A row calls one member as such a client would,
+ * and looks for the effect at another member, on a chain or in the database.
+ */
+import { readFileSync } from "node:fs";
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { meaningOf } from "../../../node/src/framework/alias.ts";
+import { aliases } from "../../../node/src/services/aliases.ts";
+import { canteen } from "./canteen.ts";
+import { distributedCounter } from "./distributedCounter.ts";
+import { fogCompute } from "./fogCompute.ts";
+import { lamda } from "./lamda.ts";
+import { isLate } from "./row.ts";
+import { ask, closeScene, openScene } from "./scene.ts";
+import { creator, silentWorker, withPermissions } from "./stories.ts";
+import { veriframe } from "./veriframe.ts";
+
+const systems = [
+  { system: "Canteen", letter: "C", count: 21, rows: canteen },
+  { system: "Lamda", letter: "L", count: 23, rows: lamda },
+  { system: "Fog Compute", letter: "F", count: 32, rows: fogCompute },
+  { system: "VeriFrame", letter: "V", count: 31, rows: veriframe },
+  { system: "Distributed counter", letter: "D", count: 24, rows: distributedCounter },
+];
+
+beforeAll(async () => {
+  await openScene();
+  // Its lease runs out while other rows are checked.
+  await silentWorker();
+});
+afterAll(closeScene);
+
+test.for(systems)("$system has each of its rows once", ({ letter, count, rows }) => {
+  const ids = Array.from({ length: count }, (_, at) => `${letter}${at + 1}`);
+  expect(rows.map(([id]) => id).sort()).toEqual(ids.sort());
+});
+
+const cases = systems.flatMap(({ system, rows }) => rows.map((row) => ({ system, row })));
+cases.sort((one, other) => Number(isLate(one.row)) - Number(isLate(other.row)));
+
+for (const { system, row } of cases) {
+  const [id, sentence, ...ways] = row;
+  const name = `${system} ${id}: ${sentence}`;
+  if (ways.length === 0) {
+    test.todo(name);
+    continue;
+  }
+  test(name, async ({ skip }) => {
+    for (const way of ways) {
+      if (typeof way === "function") await way();
+      else if ("reason" in way) skip(`left out: ${way.reason}`);
+      else
+        expect(
+          readFileSync(way.file, "utf8").includes(way.title),
+          `${way.file} has "${way.title}"`,
+        ).toBe(true);
+    }
+  });
+}
+
+test("with permissions on, another name opens nothing", () =>
+  withPermissions(async ({ anna }) => {
+    const filled = (route: string) =>
+      route
+        .replace(":address", creator.address)
+        .replace(":transaction", `0x${"0".repeat(64)}`)
+        .replace(/:\w+/, "1");
+    const refusalOf = async (route: string, headers: Record<string, string>) => {
+      const body = route.startsWith("GET") ? undefined : {};
+      const { status } = await ask(filled(route), body, { headers });
+      return status === 401 || status === 403 ? status : null;
+    };
+    for (const [headers, refused] of [
+      [{}, 401],
+      [{ authorization: anna }, 403],
+    ] as const) {
+      const closed: string[] = [];
+      for (const alias of aliases.filter((one) => "to" in one)) {
+        const own = await refusalOf(meaningOf(alias, {}).to, headers);
+        expect(await refusalOf(alias.route, headers), alias.route).toBe(own);
+        if (own === refused) closed.push(alias.route);
+      }
+      expect(closed).toEqual(
+        expect.arrayContaining([
+          "POST /api/betanet/deploy",
+          "POST /api/benchmarks/start",
+          "POST /api/benchmarks/stop",
+        ]),
+      );
+    }
+  }));

@@ -1,0 +1,309 @@
+/** Fog Compute: one API for a token, a scheduler, idle devices, relays and benchmarks. */
+import * as AbiFunction from "ox/AbiFunction";
+import * as Hex from "ox/Hex";
+import { expect } from "vitest";
+import { createClient } from "../../../node/client/index.ts";
+import type { counter } from "../../../node/src/services/counter/index.ts";
+import { developer } from "../../../scripts/testbed/chain/deploymentBook.ts";
+import { elsewhere, late, leftOut, once, type Row, row } from "./row.ts";
+import {
+  ask,
+  call,
+  cluster,
+  frontend,
+  having,
+  logOf,
+  read,
+  say,
+  shows,
+  soon,
+  there,
+  third,
+  urlOf,
+} from "./scene.ts";
+import {
+  complete,
+  creator,
+  doneJob,
+  ether,
+  listen,
+  mirrored,
+  newJob,
+  newKey,
+  newWorker,
+  outage,
+  passSeconds,
+  transact,
+} from "./stories.ts";
+
+const tokens = (count: number) => `${BigInt(count) * ether}`;
+const account = `/api/tokenomics/balance?address=${developer}`;
+
+/** Members hold nobody's key: they answer the transactions, and the client's wallet sends them. */
+async function act(what: string, body: object): Promise<void> {
+  await transact(...(await call(`POST /api/tokenomics/${what}`, body)).toSign);
+}
+
+const staked = once(async () => {
+  await shows("/api/tokenomics/stats", { supply: tokens(1_000_000) });
+  await act("stake", { amount: tokens(201_000) });
+  await act("unstake", { amount: tokens(1_000) });
+  await shows(account, { cooling: tokens(1_000) });
+  await passSeconds(1);
+});
+
+const proposed = once(async () => {
+  await staked();
+  await act("proposals", {
+    proposer: developer,
+    description: "a gift",
+    calls: [{ to: developer }],
+  });
+  await shows("/api/tokenomics/proposals", [{ description: "a gift" }]);
+  return (await read("/api/tokenomics/proposals"))[0].id as string;
+});
+
+export const fogCompute: readonly Row[] = [
+  row(
+    "F1",
+    "without its database all else goes on",
+    late(async () => {
+      const { id, job } = await outage();
+      expect(job).toMatchObject({ id, status: "open" });
+    }),
+  ),
+  row("F2", "/docs and /redoc describe its routes", async () => {
+    for (const page of ["/docs", "/redoc"]) expect(await read(page)).toContain("<html");
+    expect((await read("/openapi.json")).paths).toHaveProperty(["/api/scheduler/jobs", "post"]);
+  }),
+  row("F3", "its frontend may write, and other pages may not", async () => {
+    const from = (origin: string) => ask("POST /increment", {}, { headers: { origin } });
+    const { answer } = await from(frontend);
+    expect(await from("http://localhost:3001")).toMatchObject({ status: 403 });
+    expect(await read("/counter")).toMatchObject({ value: answer.value });
+  }),
+  row(
+    "F4",
+    "/ws/metrics streams what happens",
+    async () => {
+      const messages = await listen("/ws/metrics");
+      const { index } = await call("POST /increment");
+      await soon(() => messages.at(-1)?.status.commitIndex ?? 0).toBeGreaterThanOrEqual(index);
+    },
+    elsewhere("test/cluster/console.test.ts", "where its own node ends it goes on at another"),
+  ),
+  row("F5", "PostgreSQL has the workers", async () => {
+    await mirrored("workers", (await doneJob()).address, { jobs_completed: "1" });
+  }),
+  row("F6", "the dashboard sums up all services", async () => {
+    await doneJob();
+    const [jobs, workers] = [await read("/api/jobs"), await read("/api/scheduler/nodes")];
+    const services = { jobs: { jobs: jobs.length }, workers: { workers: workers.length } };
+    await shows("/api/dashboard/stats", { status: { members: 3 }, services });
+  }),
+  row("F7", "deploying a mixnode has a member relay", async () => {
+    const member = (await read("/status")).node.wallet;
+    await call("POST /api/betanet/deploy", { member, relays: false });
+    await shows("/api/betanet/status", having({ member, relays: false }));
+    await call("POST /api/betanet/deploy", { node_type: "mixnode", region: "eu-west" });
+    await shows("/api/betanet/status", having({ member, relays: true, region: "eu-west" }));
+    expect(await ask("POST /api/betanet/deploy", { node_type: "mixnode" })).toMatchObject({
+      status: 409,
+    });
+  }),
+  row("F9", "an account's balance is the chain's", async () => {
+    await staked();
+    expect(await read(account)).toMatchObject({ balance: tokens(799_000) });
+  }),
+  row("F10", "staking and unstaking move the stake", async () => {
+    await staked();
+    expect(await read(account)).toMatchObject({
+      staked: tokens(200_000),
+      votes: tokens(200_000),
+    });
+  }),
+  row("F11", "a proposal is made and listed", async () => {
+    const id = await proposed();
+    expect(await read("/api/tokenomics/proposals")).toMatchObject([{ id, proposer: developer }]);
+  }),
+  row("F12", "a vote is counted by its stake", async () => {
+    const id = await proposed();
+    await passSeconds(2);
+    await act("vote", { proposal_id: id, support: "for" });
+    await shows(`/api/v1/governance/proposals/${id}`, {
+      voters: [{ side: "for", weight: tokens(200_000) }],
+    });
+  }),
+  row("F8", "the token's statistics count supply, stakers and proposals", async () => {
+    await proposed();
+    expect(await read("/api/tokenomics/stats")).toMatchObject({
+      supply: tokens(1_000_000),
+      circulating: tokens(799_000),
+      staked: tokens(200_000),
+      stakers: 1,
+      proposals: 1,
+    });
+  }),
+  row("F13", "what is paid in becomes a staker's reward", async () => {
+    await staked();
+    const { address: to } = await read("/api/v1/events/sources/staking");
+    const data = AbiFunction.encodeData(AbiFunction.from("function payIn()"));
+    await transact({ to, data, value: Hex.fromNumber(ether) });
+    const claimable = async () =>
+      BigInt((await read(`/api/tokenomics/rewards?address=${developer}`)).claimable);
+    await soon(() => passSeconds(1).then(claimable)).toBeGreaterThan(0n);
+  }),
+  row("F14", "the scheduler's statistics have queue, promises, use and a score", async () => {
+    const worker = await newWorker({}, { takesOffers: true });
+    await complete(worker, await newJob(worker, { tier: "batch" }));
+    await doneJob();
+    const stats = await read("/api/scheduler/stats");
+    const waiting = await read("/api/scheduler/jobs?status=pending");
+    expect(stats).toMatchObject({ queueLength: waiting.length, slaCompliance: { batch: 100 } });
+    expect(stats.resourceUtilization.cpu).toBeGreaterThan(0);
+    expect(stats.optimizationScore).toBeCloseTo((100 * (stats.attempts - 1)) / stats.attempts);
+  }),
+  row("F15", "jobs are submitted, changed by their status, and cancelled", async () => {
+    const post = () => newJob(newKey(), {}, "POST /api/scheduler/jobs");
+    const [path, other] = [
+      `/api/scheduler/jobs/${await post()}`,
+      `/api/scheduler/jobs/${await post()}`,
+    ];
+    for (const [body, expected] of [
+      [{ priority: 7 }, { priority: 7 }],
+      [{ status: "paused" }, { status: "paused" }],
+      [{ status: "pending" }, { status: "open" }],
+      [{ status: "cancelled" }, { status: "cancelled" }],
+    ] as const) {
+      await say(creator.key, `PATCH ${path}`, body);
+      expect(await read(path)).toMatchObject(expected);
+    }
+    await say(creator.key, `DELETE ${other}`);
+    expect(await read(other)).toMatchObject({ status: "cancelled" });
+  }),
+  row("F16", "compute nodes have their load and trust", async () => {
+    const worker = await newWorker();
+    const id = await newJob(worker);
+    const { fence } = await say(worker.key, `POST /api/v1/jobs/${id}/claim`);
+    const node = { id: worker.address, cpu: 4, memory: 4, trust: 0.5 };
+    expect(await read("/api/scheduler/nodes")).toEqual(having({ ...node, load: 0.25 }));
+    await say(worker.key, `PUT /api/jobs/${id}/status`, { status: "open", fence });
+    expect(await read("/api/scheduler/nodes")).toEqual(having({ ...node, load: 0 }));
+  }),
+  row("F17", "NSGA-II places jobs once an operator chooses it", async () => {
+    await call("PUT /api/v1/placement", { jobs: "pareto" });
+    const worker = await newWorker({}, { takesOffers: true });
+    const id = await newJob(worker);
+    await shows(
+      `/api/v1/jobs/${id}/events`,
+      having({ event: "offered", reason: expect.stringMatching(/^pareto: /) }),
+    );
+    await call("PUT /api/v1/placement", { jobs: null });
+  }),
+  row("F18", "a device registers, reports that it is free, and is taken back", async () => {
+    const { key, address } = newKey();
+    const [devices, capabilities] = [
+      "/api/idle-compute/devices",
+      { cpu: 2, memory_mb: 512, docker: false, wasm: true },
+    ];
+    await say(key, `POST ${devices}`, { capabilities });
+    expect(await read(devices)).toEqual(having({ address, free: false }));
+    await say(key, `POST ${devices}/${address}/heartbeat`, { free: true });
+    expect(await read(`${devices}/${address}`)).toMatchObject({ free: true });
+    expect(await read("/api/idle-compute/stats")).toMatchObject({ free: 1 });
+    await say(key, `DELETE ${devices}/${address}`);
+    await shows(`${devices}/${address}`, { status: 404 });
+  }),
+  row(
+    "F19",
+    "a device works only while its owner does not need it",
+    elsewhere(
+      "test/scripts/commands/work/device/policy.test.ts",
+      "it is free only after a calm minute",
+    ),
+  ),
+  row("F20", "a call through a circuit arrives, and is counted", async () => {
+    const members = cluster.nodes.map(({ url }) => url);
+    const client = createClient({ members, oblivious: true }).service<typeof counter>();
+    const { value } = await client.call("POST /increment");
+    expect(await read("/counter")).toMatchObject({ value });
+    await soon(async () => (await read("/api/privacy/stats")).answered).toBeGreaterThan(0);
+    await soon(() => read("/api/privacy/circuits")).toHaveLength(6);
+  }),
+  row(
+    "F21",
+    "a VPN",
+    leftOut("a VPN out of an enclave is an open proxy; oblivious calls reach the cluster"),
+  ),
+  row("F22", "the network's statistics count both peers", () =>
+    shows("/api/p2p/stats", { peers: 2, connected: 2 }),
+  ),
+  row(
+    "F23",
+    "Bluetooth and mesh",
+    leftOut("servers have no radio, and members need one attested transport"),
+  ),
+  row("F24", "a benchmark obeys its parameters, or refuses them", async () => {
+    const start = (body: object) => ask("POST /api/benchmarks/start", body);
+    expect(await start({ concurrency: 500 })).toMatchObject({ status: 400 });
+    const { answer } = await start({ type: "stress", duration: 60, concurrency: 2 });
+    const [key, end] = ["/", "0"].map((last) => btoa(`dstack-cluster/benchmark/keys${last}`));
+    const keys = () => call("POST /v3/kv/range", { key, range_end: end }, { at: there });
+    await soon(keys).toMatchObject({ count: "2" });
+    expect([answer.lastsMs, (await start({})).status]).toEqual([60_000, 409]);
+    expect(await call("POST /api/benchmarks/stop")).toEqual({ stopped: answer.id });
+    await shows("/api/benchmarks/data", { running: null, last: { id: answer.id } });
+  }),
+  row("F25", "docker compose starts a cluster with a database"),
+  row("F26", "its variables configure a node", async () => {
+    expect(logOf(third)).toContain("API_HOST: read as HTTP_HOST");
+    const { value } = await call(
+      "POST /increment",
+      {},
+      { at: third, headers: { origin: frontend } },
+    );
+    expect(await read("/counter")).toMatchObject({ value });
+  }),
+  row("F27", "one file adds an endpoint", async () => {
+    await call("PUT /notes/first", { text: "hello" });
+    expect(await read("/notes/first")).toEqual({ text: "hello" });
+  }),
+  row(
+    "F28",
+    "/health names the part that failed",
+    late(async () => {
+      const { parts } = (await outage()).health;
+      expect(parts).toEqual(having({ part: "database", ok: false }, { part: "chain", ok: true }));
+    }),
+  ),
+  row("F29", "Prometheus counts its routes; for tokens and limits see D20 and L20", async () => {
+    await read("/api/p2p/stats");
+    expect(await read("/metrics")).toMatch(/http_requests_total\{.*"\/api\/p2p\/stats".*\} [1-9]/);
+  }),
+  row(
+    "F30",
+    "a node serves behind a proxy, and with TLS",
+    async () => {
+      const from = async (client: string) =>
+        (await fetch(`${urlOf(third)}/status`, { headers: { "x-forwarded-for": client } })).status;
+      const burst = (clientOf: (nth: number) => string) =>
+        Promise.all(Array.from({ length: 30 }, (_, nth) => from(clientOf(nth))));
+      expect(await burst((nth) => `192.0.2.${nth}`)).not.toContain(429);
+      await soon(() => burst(() => "192.0.2.99")).toContain(429);
+    },
+    elsewhere(
+      "test/cluster/commands/start.test.ts",
+      "a cluster that was started with TLS speaks it",
+    ),
+  ),
+  row(
+    "F31",
+    "a control panel shows it all",
+    elsewhere("test/cluster/console.test.ts", "a job is followed from its funding"),
+  ),
+  row(
+    "F32",
+    "a DAO with kings",
+    leftOut("nobody may overrule the votes; work is rewarded by jobs and stakes"),
+  ),
+];

@@ -1,0 +1,249 @@
+/** Lamda: a registry of GPU providers, jobs that are paid on one chain, and reputations on another. */
+import * as AbiFunction from "ox/AbiFunction";
+import * as Hex from "ox/Hex";
+import { expect } from "vitest";
+import { jobBookAbi } from "../../../node/src/chain/abi/jobBook.abi.ts";
+import { reputationBookAbi } from "../../../node/src/chain/abi/reputationBook.abi.ts";
+import { currentBuild } from "../../../scripts/testbed/chain/builds/build.ts";
+import { developer } from "../../../scripts/testbed/chain/deploymentBook.ts";
+import { reputationBookOf } from "../../../scripts/testbed/chain/reputationBook.ts";
+import { elsewhere, late, once, type Row, row } from "./row.ts";
+import {
+  ask,
+  atEach,
+  call,
+  having,
+  here,
+  type Json,
+  leader,
+  logOf,
+  pluck,
+  read,
+  reputationBook,
+  say,
+  secondChain,
+  shows,
+  signed,
+  soon,
+  there,
+  third,
+  urlOf,
+} from "./scene.ts";
+import {
+  cid,
+  creator,
+  doneJob,
+  ether,
+  mirrored,
+  newJob,
+  newWorker,
+  paidJob,
+  registerOnChain,
+  silentWorker,
+  upload,
+} from "./stories.ts";
+
+/** The cluster writes nothing there before its wallet has coins. */
+const openBook = once(async () => {
+  const walletOf = async () => (await call("POST /api/v1/reputation/wallet")).wallet;
+  await soon(walletOf).not.toBeNull();
+  const terms = { chainId: 4_242, owner: developer, writer: await walletOf() };
+  // Without the salt, which is for the factory.
+  const data = Hex.slice(reputationBookOf(terms, currentBuild).data, 32);
+  await secondChain.rpc("eth_sendTransaction", [{ from: developer, data }]);
+  await soon(() => secondChain.rpc("eth_getCode", [reputationBook, "latest"])).not.toBe("0x");
+  await secondChain.rpc("anvil_setBalance", [terms.writer, Hex.fromNumber(ether)]);
+});
+
+async function inBook(worker: string) {
+  const getter = AbiFunction.fromAbi(reputationBookAbi, "reputationOf");
+  const asked = { to: reputationBook, data: AbiFunction.encodeData(getter, [worker as Hex.Hex]) };
+  return AbiFunction.decodeResult(getter, await secondChain.rpc("eth_call", [asked, "latest"]));
+}
+
+const query = (what: string, body: object): Promise<Json> =>
+  call(`POST /api/${what}/query`, body, { at: there });
+
+export const lamda: readonly Row[] = [
+  row("L1", "a provider that registers on the chain is listed", async () => {
+    await openBook();
+    const { address } = await registerOnChain("A100", 40_960);
+    expect(await read("/api/nodes")).toEqual(having({ address, gpuModel: "A100", vram: 40 }));
+  }),
+  row(
+    "L2",
+    "a job that is funded on the chain is offered to a provider, with its input",
+    async () => {
+      const { id, offered, inputCid } = await paidJob();
+      expect(offered).toEqual(having({ id, inputs: [inputCid], reward: `${ether}` }));
+    },
+  ),
+  row("L3", "a confirmed job is counted on the other chain", async () => {
+    const [{ address }] = [await paidJob(), await openBook()];
+    await soon(() => inBook(address)).toMatchObject({ score: 520, jobsCompleted: 1n });
+  }),
+  row("L4", "each member is a gateway to the same data", async () => {
+    const { id } = await paidJob();
+    expect(await atEach(`/api/jobs/${id}`)).toMatchObject(Array(3).fill({ status: "confirmed" }));
+  }),
+  row("L5", "PostgreSQL gets its tables and rows by itself", async () => {
+    const { id, address } = await paidJob();
+    await mirrored("jobs", id, { worker: address, reward: `${ether}` });
+  }),
+  row("L6", "providers get their jobs over NATS"),
+  row("L7", "the two chains are different ones", async () => {
+    const [{ address }] = [await doneJob(), await openBook()];
+    await soon(() => inBook(address)).toMatchObject({ jobsCompleted: 1n, jobsFailed: 1n });
+    const { id } = (await read("/status")).chain;
+    expect(Number(await secondChain.rpc("eth_chainId", []))).not.toBe(id);
+  }),
+  row("L8", "the contract pays the provider by proof", async () => {
+    expect((await paidJob()).earned).toBe(ether);
+  }),
+  row("L9", "files have the CIDs of IPFS, and any member serves them", async () => {
+    const name = await upload("hello\n");
+    expect(name).toBe("bafkreicysg23kiwv34eg2d7qweipxwosdo2py4ldv42nbauguluen5v6am");
+    expect(await read(`/ipfs/${name}`)).toBe("hello\n");
+  }),
+  row(
+    "L10",
+    "its variables work, or a warning names ours",
+    async () => {
+      expect(logOf(third)).toContain("NATS_URL: ignored; ");
+    },
+    elsewhere("test/node/config/otherNames.test.ts", "gets one warning"),
+  ),
+  row("L11", "services are switched off one by one", async () => {
+    expect(await ask("GET /flags")).toMatchObject({ status: 404 });
+    const { services } = await read("/health?verbose");
+    expect([services.includes("jobs"), services.includes("flags")]).toEqual([true, false]);
+  }),
+  row(
+    "L12",
+    "docker compose starts a cluster",
+    elsewhere("test/containers/compose.test.ts", "a cluster of containers counts at every node"),
+  ),
+  row("L13", "there is a unit for systemd"),
+  row("L14", "/api/nodes finds providers by GPU, its memory in GB, and reputation", async () => {
+    const { address } = await newWorker({ gpu_model: "RTX 4090", vram_mb: 24_576 });
+    const wanted = { gpuModel: "RTX 4090", minVram: 24, minReputation: 500, limit: 5, offset: 0 };
+    expect(await query("nodes", wanted)).toMatchObject([{ address, vram: 24 }]);
+    for (const more of [{ minVram: 25 }, { minReputation: 501 }, { offset: 1 }]) {
+      expect(await query("nodes", { ...wanted, ...more })).toEqual([]);
+    }
+    expect(await read(`/api/nodes/${address}`)).toMatchObject({ address, isOnline: true });
+    expect(await ask(`GET /api/nodes/${creator.address}`)).toMatchObject({ status: 404 });
+  }),
+  row("L15", "/api/jobs finds jobs by renter, provider and status", async () => {
+    const { id, address } = await doneJob();
+    const wanted = { renter: creator.address, provider: address, status: "completed" };
+    expect(await query("jobs", { ...wanted, limit: 5, offset: 0 })).toMatchObject([{ id }]);
+    expect(await query("jobs", { ...wanted, renter: address })).toEqual([]);
+    expect(await pluck("/api/jobs", "id")).toContain(id);
+  }),
+  row("L16", "PUT status moves a job, for those who may", async () => {
+    const worker = await newWorker();
+    const id = await newJob(worker);
+    const route = `PUT /api/jobs/${id}/status`;
+    const { fence } = await say(worker.key, route, { status: "preparing" });
+    const refusalOf = async (body: object) =>
+      (await ask(route, signed(worker.key, route, body))).status;
+    expect(await refusalOf({ status: "paused" })).toBe(403);
+    expect(await refusalOf({ status: "running", fence: fence + 1 })).toBe(409);
+    expect(await refusalOf({ status: "flying" })).toBe(409);
+    expect(await call(route, { status: "expired" })).toMatchObject({ status: "preparing" });
+    for (const [{ key }, body, status] of [
+      [worker, { status: "running", fence }, "running"],
+      [creator, { status: "paused" }, "paused"],
+      [creator, { status: "running" }, "running"],
+      [worker, { status: "completed", fence, result: [cid], exit_code: 0 }, "submitted"],
+      [creator, { status: "confirmed", quality: 80 }, "confirmed"],
+    ] as const) {
+      await say(key, route, body);
+      expect(await read(`/api/jobs/${id}`)).toMatchObject({ status });
+    }
+  }),
+  row("L17", "/api/reputation has the score, and the count of completed jobs", async () => {
+    const { address } = await doneJob();
+    const { reputation } = await read(`/api/reputation/${address}`);
+    expect(reputation).toBeGreaterThan(500);
+    expect(await read(`/api/reputation/${address}/jobs`)).toEqual({ address, count: 1 });
+  }),
+  row("L18", "registration, funding and payment follow one another on the chain", async () => {
+    const { id, address } = await paidJob();
+    const events = () => pluck("/api/v1/events?source=jobbook&limit=4", "name");
+    await soon(events).toEqual(["Claimed", "JobPaid", "JobCreated", "WorkerRegistered"]);
+    expect((await read(`/api/nodes/${address}`)).totalEarnings).toEqual({
+      [`0x${"0".repeat(40)}`]: `${ether}`,
+    });
+    expect(await pluck(`/api/v1/jobs/${id}/events`, "event")).toEqual([
+      "funded",
+      "described",
+      "offered",
+      "claimed",
+      "completed",
+      "confirmed",
+    ]);
+  }),
+  row("L19", "logs name their part, and transactions are counted by outcome", async () => {
+    expect(logOf(await leader())).toMatch(/^\{.*"part":"\w+"/m);
+    const metrics = (await atEach("/metrics")).join("\n");
+    expect(metrics).toMatch(/^dstack_cluster_chain_transactions_total\{.*outcome=.*\} [1-9]/m);
+  }),
+  row(
+    "L20",
+    "input is validated, and clients are limited",
+    async () => {
+      const { status, answer } = await ask("POST /api/nodes/query", { minVram: "much" });
+      expect([status, answer.detail]).toEqual([400, expect.stringContaining("minVramMb")]);
+      const burst = async () => {
+        const answers = await Promise.all(
+          Array.from({ length: 30 }, () => fetch(`${urlOf(third)}/status`)),
+        );
+        return answers.map((one) => `${one.status} ${one.headers.get("retry-after")}`);
+      };
+      await soon(burst).toContain("429 1");
+    },
+    elsewhere("test/node/http/tls.test.ts", "a key made in the enclave is served with TLS 1.3"),
+  ),
+  row(
+    "L21",
+    "the generated bindings are those by which members read the contract",
+    async () => {
+      const { events } = await read("/api/v1/events/sources/jobbook", here);
+      const names = jobBookAbi.flatMap((item) => (item.type === "event" ? item.name : []));
+      expect(events.map((text: string) => /event (\w+)/.exec(text)?.[1]).sort()).toEqual(
+        names.sort(),
+      );
+    },
+    elsewhere("test/scripts/build/contracts/membership.test.ts", "the committed bytecode deploys"),
+  ),
+  row(
+    "L22",
+    "the doctor examines chain and database",
+    elsewhere(
+      "test/scripts/commands/doctor/database.test.ts",
+      "a database is ill if members could not write",
+    ),
+    elsewhere(
+      "test/scripts/commands/doctor/chain.test.ts",
+      "one that lags, and one that refuses calls",
+    ),
+  ),
+  row(
+    "L23",
+    "a silent provider goes offline, and leaves the list of active ones",
+    late(async () => {
+      const { address } = await silentWorker();
+      const offline = {
+        gpuModel: "T4",
+        vram: 16,
+        isOnline: false,
+        lastSeen: expect.stringMatching(/Z$/),
+      };
+      await shows(`/api/nodes/${address}`, offline);
+      expect(await pluck("/api/nodes", "address")).not.toContain(address);
+      expect(await pluck("/api/nodes?online_only=false", "address")).toContain(address);
+    }),
+  ),
+];

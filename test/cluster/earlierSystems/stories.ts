@@ -1,0 +1,233 @@
+/** What clients do on the cluster and its chains, where several rows need it. */
+import { once as emitted } from "node:events";
+import * as AbiFunction from "ox/AbiFunction";
+import * as Hash from "ox/Hash";
+import * as Hex from "ox/Hex";
+import { expect, onTestFinished, TestRunner } from "vitest";
+import { WebSocket } from "ws";
+import { deploymentBookAbi } from "../../../node/src/chain/abi/deploymentBook.abi.ts";
+import { jobBookAbi } from "../../../node/src/chain/abi/jobBook.abi.ts";
+import { addressOf } from "../../../node/src/services/signed.ts";
+import { sortedJson } from "../../../node/src/services/typedCall.ts";
+import { accountOf, endow } from "../../../scripts/commands/job/account.ts";
+import { fund } from "../../../scripts/commands/job/book.ts";
+import { finish } from "../../../scripts/commands/job/finish.ts";
+import { openMarket } from "../../../scripts/commands/work/market.ts";
+import { receiptOf } from "../../../scripts/lib/viem.ts";
+import { developer, developmentBookOf } from "../../../scripts/testbed/chain/deploymentBook.ts";
+import { jobAddressesOf } from "../../../scripts/testbed/chain/jobBook.ts";
+import { once } from "./row.ts";
+import {
+  ask,
+  call,
+  chain,
+  cluster,
+  database,
+  having,
+  here,
+  type Json,
+  leader,
+  read,
+  say,
+  shows,
+  soon,
+  there,
+  urlOf,
+} from "./scene.ts";
+
+export const ether = 10n ** 18n;
+export const cid = `bafkrei${"a".repeat(52)}`;
+let keys = 0;
+
+export function newKey() {
+  keys += 1;
+  const key = Hash.keccak256(Hex.fromNumber(keys));
+  return { key, address: addressOf(key) };
+}
+
+export const creator = newKey();
+
+/** By default it gets no offers, so that a row alone decides what happens to its jobs. */
+export async function newWorker(capabilities: object = {}, { takesOffers = false } = {}) {
+  const worker = newKey();
+  await say(worker.key, "POST /api/v1/workers/register", {
+    capabilities: { cpu: 4, memory_mb: 4_096, docker: false, wasm: true, ...capabilities },
+    contact: "ann@example.org",
+    when_idle: !takesOffers,
+  });
+  return worker;
+}
+type Worker = Awaited<ReturnType<typeof newWorker>>;
+
+export const description = {
+  kind: "wasm",
+  module: cid,
+  deadline: Math.floor(Date.now() / 1_000) + 86_400,
+  requirements: { cpu: 1, memory_mb: 64 },
+};
+
+/** Jobs use the chain's time, which members have once they have read the chain. */
+export async function newJob(
+  provider: Pick<Worker, "address">,
+  more: object = {},
+  route = "POST /api/v1/jobs",
+): Promise<string> {
+  await shows("/api/v1/events/summary/stats", { chainTime: { block: expect.any(Number) } });
+  return (await say(creator.key, route, { ...description, provider: provider.address, ...more }))
+    .id;
+}
+
+export async function complete({ key }: Worker, id: string): Promise<void> {
+  const { fence } = await say(key, `POST /api/v1/jobs/${id}/claim`);
+  await say(key, `POST /api/v1/jobs/${id}/complete`, { fence, result: [cid], exit_code: 0 });
+}
+
+/** A verified worker has failed one job, and done another to its creator's liking. */
+export const doneJob = once(async () => {
+  const worker = await newWorker();
+  await call(`POST /api/v1/workers/${worker.address}/verify`);
+  const [failed, id] = [await newJob(worker), await newJob(worker, { min_reputation: 123 })];
+  const { fence } = await say(worker.key, `POST /api/v1/jobs/${failed}/claim`);
+  await say(worker.key, `POST /api/v1/jobs/${failed}/fail`, { fence, error: "out of memory" });
+  await say(creator.key, `POST /api/v1/jobs/${id}/assign`, { worker: worker.address });
+  await complete(worker, id);
+  await say(creator.key, `POST /api/v1/jobs/${id}/confirm`, { quality: 95 });
+  return { ...worker, id };
+});
+
+/** Registers, and is never heard again. */
+export const silentWorker = once(() => newWorker({ gpu_model: "T4", vram_mb: 16_384 }));
+
+export async function upload(text: string): Promise<string> {
+  const response = await fetch(`${urlOf(here)}/api/v1/content`, { method: "POST", body: text });
+  return ((await response.json()) as Json).cid;
+}
+
+export const jobBook = () => jobAddressesOf(cluster.deployment.contract).jobBook;
+
+async function accountFor({ key }: Worker) {
+  const account = accountOf(key, chain());
+  await endow(account, chain());
+  return account;
+}
+
+export async function registerOnChain(gpuModel: string, vramMb: number) {
+  const worker = newKey();
+  const capabilities = { cpu: 4, memoryMb: 8_192, gpuModel, vramMb, docker: false, wasm: true };
+  const register = AbiFunction.fromAbi(jobBookAbi, "registerWorker");
+  const data = AbiFunction.encodeData(register, [capabilities, ""]);
+  await (await accountFor(worker)).send("register", { to: jobBook(), data });
+  await shows(`/api/nodes/${worker.address}`, { gpuModel });
+  return worker;
+}
+
+/** From a provider's registration and a job's funding on the chain, by the cluster's offer, to its pay there. */
+export const paidJob = once(async () => {
+  const worker = await registerOnChain("H100", 81_920);
+  const [account, inputCid] = [await accountFor(creator), await upload("input\n")];
+  const wanted = { ...description, requirements: { cpu: 1, memory_mb: 64, gpu_model: "H100" } };
+  const descriptionHash = Hash.keccak256(Hex.fromString(sortedJson(wanted)));
+  const terms = { reward: ether, deadline: wanted.deadline, reviewSeconds: 3_600 };
+  const id = await fund(account, jobBook(), { ...terms, descriptionHash, inputCid });
+  await shows(`/api/jobs/${id}`, { status: "open" });
+  await call(`POST /api/v1/jobs/${id}/description`, wanted);
+  await say(worker.key, "POST /api/v1/workers/heartbeat");
+  await shows(`/api/jobs/${id}`, { status: "assigned", worker: worker.address });
+  const offered = await read(`/api/v1/jobs/available?worker=${worker.address}`);
+  await complete(worker, id);
+  await say(creator.key, `PUT /api/jobs/${id}/status`, { status: "confirmed", quality: 95 });
+  const before = await accountOf(worker.key, chain()).balance();
+  const market = await openMarket({ members: [urlOf(there)], signer: creator.key, contract: null });
+  await finish({ market, account, rpc: chain(), book: jobBook() }, id);
+  const earned = (await accountOf(worker.key, chain()).balance()) - before;
+  return { ...worker, id, inputCid, offered, earned };
+});
+
+/** Sends transactions as the account that owns the development chain's contracts and tokens. */
+export async function transact(...transactions: readonly object[]): Promise<void> {
+  for (const transaction of transactions) {
+    const hash = await chain().call("eth_sendTransaction", [{ from: developer, ...transaction }]);
+    expect(await receiptOf(chain(), hash as Hex.Hex, 60_000)).toMatchObject({ status: "success" });
+  }
+}
+
+export async function passSeconds(seconds: number): Promise<void> {
+  await chain().call("evm_increaseTime", [seconds]);
+  await chain().call("evm_mine", []);
+}
+
+export const image = `shop@sha256:${"4f".repeat(32)}`;
+
+export function order(name: "deploy" | "setReplicas" | "remove", ...args: unknown[]) {
+  const data = AbiFunction.encodeData(AbiFunction.fromAbi(deploymentBookAbi, name), args as never);
+  return transact({ to: developmentBookOf(cluster.deployment.contract).address, data });
+}
+
+/** @returns the messages, which grow until the test ends */
+export async function listen(path: string): Promise<readonly Json[]> {
+  const socket = new WebSocket(urlOf(there).replace("http", "ws") + path);
+  onTestFinished(() => socket.terminate());
+  const messages: Json[] = [];
+  socket.on("message", (data) => messages.push(JSON.parse(String(data))));
+  await emitted(socket, "open");
+  return messages;
+}
+
+export function requireDatabase() {
+  if (database !== null) return database;
+  return TestRunner.getCurrentTest()?.context.skip("PostgreSQL cannot run here") ?? expect.fail();
+}
+
+/** Waits until the database has such a row. */
+export async function mirrored(table: string, id: string, row: object): Promise<void> {
+  const server = requireDatabase();
+  const rows = () => server.query(`SELECT * FROM dstack_cluster.${table} WHERE id = '${id}'`);
+  await soon(() => rows().catch(() => [])).toMatchObject([row]);
+}
+
+/** The database is lost, a job is posted, and an empty database takes its place. */
+export const outage = once(async () => {
+  const server = requireDatabase();
+  await server.throwAway();
+  const id = await newJob(newKey());
+  const job = await read(`/api/scheduler/jobs/${id}`);
+  // Only the leader writes to it.
+  const healthOf = async () => read("/health?verbose", await leader());
+  await soon(healthOf).toMatchObject({ away: ["database"] });
+  const health = await healthOf();
+  await server.begin();
+  return { id, job, health };
+});
+
+/** The leader is killed, and started again once another one leads. */
+export const failover = once(async () => {
+  const { value } = await call("POST /increment");
+  const lost = await leader();
+  const { wallet } = (await read("/status", lost)).node;
+  const witness = lost === here ? there : here;
+  await cluster.kill(lost, "SIGKILL");
+  const raised = await call("POST /increment", undefined, { at: witness });
+  await shows("/peers", having({ wallet, connected: false }), witness);
+  const { mandate } = await read("/status", witness);
+  await shows("/ws/metrics", { mandates: having({ mandate }) }, witness);
+  const { mandates } = await read("/ws/metrics", witness);
+  await cluster.restart(lost);
+  await cluster.waitUntilServing(120_000);
+  return { lost, value, raised, mandates };
+});
+
+/** Calls for which a user needs a permission are refused without one. */
+export async function withPermissions(
+  look: (tokens: { root: string; anna: string }) => Promise<void>,
+) {
+  const auth = (what: string, body: object, headers = {}) =>
+    call(`POST /v3/auth/${what}`, body, { headers });
+  for (const name of ["root", "anna"])
+    await ask("POST /v3/auth/user/add", { name, password: "secret" });
+  await auth("user/grant", { user: "root", role: "root" });
+  await auth("enable", {});
+  const tokenOf = async (name: string): Promise<string> =>
+    (await auth("authenticate", { name, password: "secret" })).token;
+  const tokens = { root: await tokenOf("root"), anna: await tokenOf("anna") };
+  await look(tokens).finally(() => auth("disable", {}, { authorization: tokens.root }));
+}

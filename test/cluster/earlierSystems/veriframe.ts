@@ -1,0 +1,289 @@
+/** VeriFrame: workers, jobs and an index of contracts' events. Its clients write snake_case. */
+import * as Hex from "ox/Hex";
+import { expect } from "vitest";
+import { readRecord } from "../../../scripts/testbed/cluster/record.ts";
+import { runExample } from "../../support/example.ts";
+import { elsewhere, late, leftOut, once, type Row, row } from "./row.ts";
+import {
+  ask,
+  call,
+  chain,
+  cluster,
+  having,
+  type Json,
+  leader,
+  logOf,
+  pluck,
+  read,
+  say,
+  shows,
+  signed,
+  soon,
+  third,
+} from "./scene.ts";
+import {
+  cid,
+  complete,
+  creator,
+  description,
+  doneJob,
+  ether,
+  jobBook,
+  listen,
+  mirrored,
+  newJob,
+  newKey,
+  newWorker,
+  outage,
+  paidJob,
+  requireDatabase,
+} from "./stories.ts";
+
+const [workers, jobs, events] = ["/api/v1/workers", "/api/v1/jobs", "/api/v1/events"];
+
+const funding = once(async (): Promise<Json> => {
+  await paidJob();
+  return (await read(`${events}?source=jobbook&name=JobCreated`))[0];
+});
+
+export const veriframe: readonly Row[] = [
+  row("V1", "a worker registers, is verified, and earns a reputation", async () => {
+    const { address } = await doneJob();
+    expect(await pluck(`${workers}/${address}/reputation-history`, "reason")).toEqual([
+      "registered",
+      "verified",
+      "failed",
+      "confirmed",
+    ]);
+  }),
+  row("V2", "a job is created, assigned, completed and confirmed", async () => {
+    const { id } = await doneJob();
+    expect(await pluck(`${jobs}/${id}/events`, "to")).toEqual([
+      "open",
+      "assigned",
+      "preparing",
+      "submitted",
+      "confirmed",
+    ]);
+  }),
+  row(
+    "V3",
+    "any contract's events are indexed from a start block",
+    async () => {
+      const { address } = await paidJob();
+      const { events: all, address: book } = await read(`${events}/sources/jobbook`);
+      await call(`PUT ${events}/sources/mine`, { address: book, events: all, start_block: 0 });
+      await shows(`${events}?source=mine&name=WorkerRegistered&limit=1`, [
+        { args: { worker: address } },
+      ]);
+      await call(`DELETE ${events}/sources/mine`);
+    },
+    elsewhere("test/cluster/events.test.ts", "of a chain that reorganises"),
+  ),
+  row("V4", "WebSockets tell of workers and jobs", async () => {
+    const [ofWorkers, ofJobs] = [await listen(`${workers}/live`), await listen(`${jobs}/live`)];
+    const worker = await newWorker();
+    const id = await newJob(worker);
+    const changes = (messages: readonly Json[]) => messages.flatMap((one) => one.changes ?? []);
+    await soon(() => changes(ofWorkers)).toEqual(having({ id: worker.address }));
+    await soon(() => changes(ofJobs)).toEqual(having({ id: `${id}/000001` }));
+  }),
+  row(
+    "V5",
+    "an empty PostgreSQL gets everything again",
+    late(async () => {
+      const [{ id: old }, { id }] = [await doneJob(), await outage()];
+      await mirrored("jobs", old, { status: "confirmed" });
+      await mirrored("jobs", id, { status: "open" });
+    }),
+  ),
+  row("V6", "StarkNet", leftOut("membership, dstack's KMS and its keys are on Ethereum's chains")),
+  row("V7", "OpenAPI describes its routes", async () => {
+    const { paths } = await read("/openapi.json");
+    expect(Object.keys(paths)).toEqual(expect.arrayContaining([workers, jobs, events]));
+  }),
+  row("V8", "workers are filtered by verified_only, active_only and min_reputation", async () => {
+    const [{ address, key }, other] = [await doneJob(), await newWorker()];
+    await say(key, `POST ${workers}/heartbeat`, { free: false });
+    const found = (query: string) => pluck(`${workers}?${query}`, "address");
+    expect(await found("verified_only=true&active_only=true&skip=0&limit=9")).toEqual([address]);
+    expect(await found("min_reputation=500")).toContain(other.address);
+    expect(await found("min_reputation=501")).not.toContain(other.address);
+  }),
+  row("V9", "one worker is shown, with its jobs", async () => {
+    const { address, id } = await doneJob();
+    expect(await read(`${workers}/${address}`)).toMatchObject({ address, verified: true });
+    expect(await pluck(`${workers}/${address}/jobs`, "id")).toContain(id);
+  }),
+  row("V10", "a worker registers with its own names of fields, and as the guide says", async () => {
+    const { address } = await newWorker({ memory_mb: 777 });
+    expect(await read(`${workers}/${address}`)).toMatchObject({
+      capabilities: { memoryMb: 777 },
+    });
+    const printed = await runExample(
+      "docs/jobs.md",
+      readRecord(cluster.layout.record)?.basePort ?? 0,
+    );
+    expect(printed).toMatch(/^200 \{.*address: '0x/s);
+  }),
+  row("V11", "the changes of a reputation sum up to it", async () => {
+    const path = `${workers}/${(await doneJob()).address}`;
+    const deltas = await pluck(`${path}/reputation-history`, "delta");
+    expect(await read(path)).toMatchObject({
+      reputation: deltas.reduce((sum, one) => sum + one),
+    });
+  }),
+  row("V12", "workers are counted", async () => {
+    await doneJob();
+    const { length } = await read(workers);
+    expect(await read(`${workers}/stats/overview`)).toMatchObject({
+      workers: length,
+      verified: 1,
+    });
+  }),
+  row(
+    "V13",
+    "jobs are filtered by status, creator, worker, min_reward and min_reputation",
+    async () => {
+      const [{ id, address }, paid] = [await doneJob(), await paidJob()];
+      const found = (query: string) => pluck(`${jobs}?${query}`, "id");
+      expect(await found(`status=completed&creator=${creator.address}&worker=${address}`)).toEqual([
+        id,
+      ]);
+      expect(await found("min_reward=1")).toEqual([paid.id]);
+      expect([await found("min_reputation=123"), await found("min_reputation=124")]).toEqual([
+        [id],
+        [],
+      ]);
+    },
+  ),
+  row("V14", "a worker is shown the jobs that it can do", async () => {
+    const worker = await newWorker();
+    const fits = await newJob(worker);
+    const tooLarge = await newJob(worker, { requirements: { cpu: 64, memory_mb: 64 } });
+    expect(await pluck(`${jobs}/available?worker=${worker.address}`, "id")).toEqual([fits]);
+    expect(await pluck(`${jobs}/available`, "id")).toContain(tooLarge);
+  }),
+  row("V15", "one job is shown, and all are counted", async () => {
+    const { id } = await doneJob();
+    expect(await read(`${jobs}/${id}`)).toMatchObject({ id, status: "confirmed" });
+    expect(await read(`${jobs}/stats/overview`)).toMatchObject({
+      jobs: (await read(jobs)).length,
+    });
+  }),
+  row("V16", "a job is created with its own names of fields", async () => {
+    const id = await newJob(newKey(), { review_seconds: 77, min_reputation: 7 });
+    expect(await read(`${jobs}/${id}`)).toMatchObject({ reviewSeconds: 77, minReputation: 7 });
+  }),
+  row("V17", "only its creator assigns a job", async () => {
+    const worker = await newWorker();
+    const id = await newJob(worker);
+    const [route, body] = [`POST ${jobs}/${id}/assign`, { worker: worker.address }];
+    expect(await ask(route, signed(worker.key, route, body))).toMatchObject({ status: 403 });
+    await say(creator.key, route, body);
+    expect(await read(`${jobs}/${id}`)).toMatchObject({ status: "assigned", ...body });
+  }),
+  row("V18", "its worker completes a job with a result", async () => {
+    const worker = await newWorker();
+    const id = await newJob(worker);
+    await complete(worker, id);
+    expect(await read(`${jobs}/${id}`)).toMatchObject({ status: "submitted", result: [cid] });
+  }),
+  row("V19", "events are found by block and transaction, and counted", async () => {
+    const { block, transaction, nth } = await funding();
+    for (const path of [`blocks/${block}`, `transactions/${transaction}`]) {
+      expect(await read(`${events}/${path}?source=jobbook`)).toMatchObject([{ nth }]);
+    }
+    await shows(`${events}/unprocessed`, []);
+    expect((await read(`${events}/summary/stats`)).sources.jobbook.total).toBeGreaterThanOrEqual(
+      nth,
+    );
+  }),
+  row("V20", "a worker has verification, statistics, hardware and contact", async () => {
+    expect(await read(`${workers}/${(await doneJob()).address}`)).toMatchObject({
+      verifiedBy: "operator",
+      jobsCompleted: 1,
+      jobsFailed: 1,
+      capabilities: { cpu: 4 },
+      contact: "ann@example.org",
+    });
+  }),
+  row("V21", "a job has its id on the chain, CIDs, reward, deadline and quality", async () => {
+    const { id, inputCid } = await paidJob();
+    expect(await read(`${jobs}/${id}`)).toMatchObject({
+      chain: { id: id.slice(1), inputCid },
+      result: [cid],
+      reward: `${ether}`,
+      deadline: description.deadline,
+      quality: 95,
+    });
+  }),
+  row("V22", "an event has its raw data, and says whether it is processed", async () => {
+    const { block, raw, processed } = await funding();
+    const at = Hex.fromNumber(block);
+    const filter = { address: jobBook(), fromBlock: at, toBlock: at };
+    const [{ topics, data }] = (await chain().call("eth_getLogs", [filter])) as Json;
+    expect([raw, processed]).toEqual([{ topics, data }, true]);
+    await shows(`${events}?processed=false`, []);
+  }),
+  row("V23", "its six events are listed by their names", async () => {
+    const { address: worker, id } = await doneJob();
+    for (const [query, args] of [
+      ["name=WorkerRegistered&source=cluster", { worker }],
+      ["name=WorkerVerified", { worker }],
+      ["name=JobCreated&source=cluster", { id }],
+      ["name=JobAssigned", { id, worker }],
+      ["name=JobCompleted", { id, result: cid }],
+      ["name=ReputationUpdated", { worker, job: id }],
+    ] as const) {
+      expect(await pluck(`${events}?${query}`, "args"), query).toEqual(having(args));
+    }
+  }),
+  row("V24", "its variables work, or a warning names ours", async () => {
+    expect(logOf(third)).toMatch(/START_BLOCK: ignored; .*startBlock/);
+  }),
+  row("V25", "Redis as a cache", leftOut("each member has all state in memory")),
+  row("V26", "/health tells of database and chain, and / of the routes", async () => {
+    requireDatabase();
+    const parts = having({ part: "chain", ok: true }, { part: "database", ok: true });
+    await soon(async () => read("/health?verbose", await leader())).toMatchObject({ parts });
+    expect((await read("/")).endpoints).toEqual(having({ path: workers }));
+  }),
+  row(
+    "V27",
+    "a worker polls for a job, and runs it",
+    async () => {
+      const { id, offered } = await paidJob();
+      expect(offered).toEqual(having({ id, status: "assigned" }));
+    },
+    elsewhere("test/containers/work.test.ts", "a job reads its inputs, and writes its result"),
+  ),
+  row("V28", "logs go to the console, which a local cluster keeps in logs/", async () => {
+    expect(cluster.nodes[third]?.logFile).toMatch(/logs.node3\.log$/);
+    expect(logOf(third)).toMatch(/LOG_DIR: ignored; .*standard output/);
+  }),
+  row(
+    "V29",
+    "there is an image of a node",
+    elsewhere("test/containers/node.test.ts", "it holds a node, and nothing that makes up"),
+  ),
+  row(
+    "V30",
+    "jobs have tests",
+    elsewhere("test/node/services/jobs/jobs.test.ts", "a job goes to a worker by itself"),
+  ),
+  row(
+    "V31",
+    "rewards are held in escrow, also in tokens, and stakes are slashed",
+    async () => {
+      await paidJob();
+      const coin = `0x${"0".repeat(40)}`;
+      expect(await read(`${jobs}/stats/overview`)).toMatchObject({
+        escrowed: { [coin]: "0" },
+        paid: { [coin]: `${ether}` },
+      });
+    },
+    elsewhere("contracts/test/SettleJob.t.sol", "test_keepsTokensAndWhatAWorkerRefusesAsACredit"),
+    elsewhere("contracts/test/SlashByVote.t.sol", "test_whoVotedForHarmIsSlashed"),
+  ),
+];
