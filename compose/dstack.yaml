@@ -61,6 +61,8 @@ services:
       IPFS_API_URL: ""
       # "sealed": only members can tell how much room each has for deployments.
       CAPACITY: ""
+      # The memory that deployments may have, in MB; by default 80 % of the CVM's.
+      CAPACITY_MEMORY_MB: ""
       # "/var/run/docker.sock": runs deployments on this CVM's engine. It takes the mount below as well.
       DOCKER_SOCKET: ""
       # Ports of other services in this file, which those of the other members may reach: see docs/ports.md.

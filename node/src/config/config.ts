@@ -133,6 +133,8 @@ export type Config = {
   readonly dockerSocket: string | null;
   /** Whether the state shows how much capacity that engine has, or only members can read it. */
   readonly capacity: "open" | "sealed";
+  /** The memory that this member lends to deployments; null for most of the machine's. */
+  readonly capacityMemoryMb: number | null;
   /**
    * A contract that receives workers' reputations, and endpoints of its chain if that is another one; null for none.
    */
@@ -242,6 +244,7 @@ const schema = z.object({
   IPFS_API_URL: url("an http URL without a path", readOriginWithLogin).optional(),
   DOCKER_SOCKET: text("a path, such as /var/run/docker.sock", (value) => value).optional(),
   CAPACITY: oneOf(["open", "sealed"]).default("open"),
+  CAPACITY_MEMORY_MB: wholeNumber(6, 16_777_216).optional(),
   REPUTATION_BOOK: text("an address, 0x and 40 hex digits", readAddress).optional(),
   REPUTATION_RPC_URLS: rpcUrls.optional(),
   ROOT_PASSWORD: secret(
@@ -357,6 +360,7 @@ function configOf(variables: Variables): Config {
     ipfsApiUrl: variables.IPFS_API_URL ?? null,
     dockerSocket: variables.DOCKER_SOCKET ?? null,
     capacity: variables.CAPACITY,
+    capacityMemoryMb: variables.CAPACITY_MEMORY_MB ?? null,
     transactionGweiMax: variables.TRANSACTION_GWEI_MAX,
     checkpointEvery: variables.CHECKPOINT_EVERY,
     checkpointMs: variables.CHECKPOINT_MS,

@@ -19,6 +19,8 @@ export type Outside = {
   readonly dockerSocket: string | null;
   /** How that engine's capacity is published: only members can read `sealed`. */
   readonly capacity: "open" | "sealed";
+  /** The memory that it lends to deployments; null for most of the machine's. */
+  readonly capacityMemoryMb: number | null;
   /** A contract that stores workers' reputations. */
   readonly reputationBook: ReputationBook | null;
 };
@@ -29,6 +31,7 @@ export const nothingOutside: Outside = {
   reputationBook: null,
   dockerSocket: null,
   capacity: "open",
+  capacityMemoryMb: null,
 };
 
 type BuiltIn = {
@@ -52,10 +55,10 @@ const builtIn: Readonly<Record<string, BuiltIn>> = {
     },
   },
   deployments: {
-    async load({ dockerSocket, capacity }) {
+    async load({ dockerSocket, capacity, capacityMemoryMb: memoryMb }) {
       const { deployments, deploymentsOn } = await import("./deployments/index.ts");
       if (dockerSocket === null) return deployments;
-      return deploymentsOn({ socket: dockerSocket, isSealed: capacity === "sealed" });
+      return deploymentsOn({ socket: dockerSocket, isSealed: capacity === "sealed", memoryMb });
     },
   },
   governance: {

@@ -71,10 +71,17 @@ test("a task that runs once is said by one option, and another word is refused",
   expect(() => wanted("migrate:1", "--restart", "once")).toThrow("always, on-failure, never");
 });
 
-test("`deploy --help` has each option with which an image runs", () => {
-  for (const { flags } of withSpec(new Command()).options) {
-    expect(() => parseDeployOptions(["--help"])).toThrow(`  ${flags} `);
-  }
+test("`deploy --help` sends those who want a container to `run`, before its own options", () => {
+  expect(() => parseDeployOptions(["--help"])).toThrow(/run --help.*Options:/s);
+});
+
+test("volumes and a stop grace period are sent, and a member's own folder is refused", async () => {
+  const { settings } = await wanted("db:1", "--volume", "data:/db", "--stop-grace", "30");
+  expect(settings).toMatchObject({
+    volumes: [{ name: "data", path: "/db" }],
+    policy: { stopGraceMs: 30_000 },
+  });
+  expect(() => wanted("db:1", "--volume", "/srv:/db")).toThrow("cannot be mounted");
 });
 
 test("a login is taken from a variable, for others can read command lines", async () => {

@@ -46,6 +46,8 @@ export type OwnMachine = {
   readonly socket: string | null;
   /** Whether it publishes its capacity only sealed. */
   readonly isSealed: boolean;
+  /** The memory that it lends; null for most of the machine's. */
+  readonly memoryMb: number | null;
 };
 type Stands = { readonly workloadHost: WorkloadHost } & Pick<Sign, "capacity" | "sealed">;
 
@@ -179,7 +181,7 @@ function createVoice(at: MemberContext, report: SignReport, boot: Boot) {
 }
 
 /** Connects to the engine, and checks whether it is still there. */
-function findEngine(at: MemberContext, { socket, isSealed }: OwnMachine) {
+function findEngine(at: MemberContext, { socket, isSealed, memoryMb }: OwnMachine) {
   const asking = oneAtATime(at, "this member's container engine is away", againMs);
   const note = at.dependsOn("container engine", "this member starts and stops no containers");
   /** The capacity as first found: sealing it again would look like a change each time. */
@@ -195,7 +197,7 @@ function findEngine(at: MemberContext, { socket, isSealed }: OwnMachine) {
     if (socket !== null) {
       asking(async () => {
         try {
-          const { workloadHost, capacity } = await findWorkloadHost(socket, at);
+          const { workloadHost, capacity } = await findWorkloadHost(socket, at, memoryMb);
           known ??= isSealed
             ? {
                 workloadHost,

@@ -18,10 +18,14 @@ type MemberIdentity = {
   readonly folder: string;
 };
 
-/** @param socket the engine's @throws EngineError while it does not answer, or if it is Podman */
+/**
+ * @param socket the engine's @param lentMb the memory for workloads, if the operator has said how much
+ * @throws EngineError while it does not answer, or if it is Podman
+ */
 export async function findWorkloadHost(
   socket: string,
   { endpoint, folder }: MemberIdentity,
+  lentMb: number | null = null,
 ): Promise<{ readonly workloadHost: WorkloadHost; readonly capacity: Capacity }> {
   const engine = engineAt(socket);
   const info = infoShape.safeParse(await engine.json("GET", "/info"));
@@ -33,7 +37,8 @@ export async function findWorkloadHost(
   const node = createHash("sha256").update(machine.seen(folder)).digest("hex").slice(0, 16);
   const label = `dstack-cluster.node=${node}`;
   const networks = networksOf(engine, node, label);
-  const memoryMb = Math.floor((MemTotal / 2 ** 20) * lentShare);
+  const totalMb = MemTotal / 2 ** 20;
+  const memoryMb = Math.floor(Math.min(lentMb ?? totalMb * lentShare, totalMb));
   return {
     workloadHost: { engine, machine, networks, label, endpoint },
     capacity: { cpu: NCPU, memoryMb },

@@ -79,6 +79,19 @@ test("what a container printed is read from its frames, also from a torn one", (
   expect(unframed(framed.subarray(0, 15))).toBe("one\n");
 });
 
+test.each([
+  [null, 819],
+  [100, 100],
+  [5_000, 1_024],
+])("a member with 1024 MB that is told to lend %j lends %i", async (told, memoryMb) => {
+  const socket = await engineThat(({ url = "" }, response) => {
+    response.statusCode = url.startsWith("/containers/") ? 404 : 200;
+    response.end(JSON.stringify({ NCPU: 2, MemTotal: 2 ** 30 }));
+  });
+  const found = await findWorkloadHost(socket, { endpoint: "http://a", folder: "/" }, told);
+  expect(found.capacity).toEqual({ cpu: 2, memoryMb });
+});
+
 test("Podman is refused", async () => {
   const socket = await engineThat(({ url }, response) => {
     const version = { Components: [{ Name: "Podman Engine", Version: "4.3.1" }] };
