@@ -1,24 +1,56 @@
+import { globSync, readFileSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { defineConfig } from "vitest/config";
+import { BaseSequencer, type TestSpecification } from "vitest/node";
 
 /** Of two cores Vitest would use one. */
 const maxWorkers = Math.max(2, availableParallelism() - 1);
-
-const ofKind = (name: string, include: string[], testTimeout: number) => ({
-  test: {
-    name,
-    include,
-    maxWorkers,
-    testTimeout,
-    hookTimeout: testTimeout,
-    // What is awaited comes in a turn or two of an idle machine, and in seconds of a busy one.
-    expect: { poll: { timeout: 60_000 } },
-  },
-});
+/** A test with real processes waits half of its time, and one with containers three quarters. */
+const clustersAtOnce = 4;
 
 /** `.ci/run` names a folder for the times of all tests. */
 const { TEST_REPORTS: reports, FUZZ_RUNS: fuzzRuns } = process.env;
-const isWholeCheck = reports !== undefined;
+
+const unitTests = "test/{compose,docs,node,simulator,scripts}/**/*.test.ts";
+/** These replace a module, or run other files' tests once more. So they cannot share modules. */
+const isolated = globSync(unitTests).filter((path) =>
+  /vi\.mock\(|^import "\S+\.test\.ts"/m.test(readFileSync(path, "utf8")),
+);
+
+/** Node.js runs the sources itself, as it does in a node. Vite's rewriting would slow every call between modules. */
+const native = { experimental: { viteModuleRunner: false, nodeLoader: false } };
+
+/** Each takes well over a minute. If one began last, the other workers would idle meanwhile. */
+const longFiles =
+  /\/(atMostOnce|chaos|compose|console|fault|image|largestCalls|package|postgres|registry)\.test\.ts$/;
+
+/** Begins with the long files, and mixes the projects evenly: an engine has networks for a few clusters only. */
+class LongFirst extends BaseSequencer {
+  override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
+    const rank = ({ moduleId }: TestSpecification) => (longFiles.test(moduleId) ? 0 : 1);
+    const sorted = (await super.sort(files)).toSorted((a, b) => rank(a) - rank(b));
+    const placed = sorted.map((file) => {
+      const siblings = sorted.filter(({ project }) => project === file.project);
+      return { file, share: siblings.indexOf(file) / siblings.length };
+    });
+    return placed.sort((a, b) => a.share - b.share).map(({ file }) => file);
+  }
+}
+
+function define(name: string, include: string[], testTimeout: number, more: object = {}) {
+  return {
+    test: {
+      name,
+      include,
+      maxWorkers,
+      testTimeout,
+      hookTimeout: testTimeout,
+      // What is awaited comes in a turn or two of an idle machine, and in seconds of a busy one.
+      expect: { poll: { timeout: 60_000 } },
+      ...more,
+    },
+  };
+}
 
 export default defineConfig({
   test: {
@@ -26,48 +58,28 @@ export default defineConfig({
       reports === undefined
         ? ["default"]
         : ["default", ["json", { outputFile: `${reports}/${process.pid}.json` }]],
+    sequence: { sequencer: LongFirst },
     projects: [
-      {
-        test: {
-          ...ofKind("unit", ["test/{compose,docs,node,simulator,scripts}/**/*.test.ts"], 300_000)
-            .test,
-          exclude: ["test/node/http/**"],
-          // To load all modules anew for each file takes longer than the tests. The whole check does so all
-          // the same: there no file may fail by what another one left behind.
-          isolate: isWholeCheck,
-        },
-      },
-      {
-        test: {
-          // One of these runs others once more, over TLS: they have to load anew.
-          ...ofKind("unit-http", ["test/node/http/**/*.test.ts"], 300_000).test,
-          // Between the others they would end the workers that those share.
-          sequence: { groupOrder: 1 },
-        },
-      },
-      // These run beside the clusters, which have the processor first.
-      ofKind("fuzz", ["test/fuzz/**/*.test.ts"], 600_000 * Number(fuzzRuns || 1)),
-      {
-        test: {
-          ...ofKind("simulation", ["test/simulation/**/*.test.ts"], 1_800_000).test,
-          // As many as `apart.ts` lets run at a time: the others would only wait, and look slow.
-          maxConcurrency: 2,
-        },
-      },
-      {
-        test: {
-          ...ofKind("cluster", ["test/cluster/**/*.test.ts"], 300_000).test,
-          // Clusters wait more than they work; more of them at once would take each other's time.
-          maxWorkers: 2,
-        },
-      },
-      {
-        test: {
-          ...ofKind("containers", ["test/containers/**/*.test.ts"], 600_000).test,
-          // They wait three quarters of their time.
-          maxWorkers: 2,
-        },
-      },
+      // To load all modules anew for each file would take longer than the tests.
+      define("unit", [unitTests], 300_000, {
+        ...native,
+        exclude: isolated,
+        isolate: false,
+        setupFiles: ["test/support/leaveNothing.ts"],
+      }),
+      // Between the others they would end the workers that those share.
+      define("unit-isolated", isolated, 300_000, { sequence: { groupOrder: 1 } }),
+      // These two run beside the clusters, which have the processor first.
+      define("fuzz", ["test/fuzz/**/*.test.ts"], 600_000 * Number(fuzzRuns || 1), native),
+      define("simulation", ["test/simulation/**/*.test.ts"], 1_800_000, {
+        ...native,
+        // As many as `apart.ts` lets run at a time: the others would only wait, and look slow.
+        maxConcurrency: 2,
+      }),
+      define("cluster", ["test/cluster/**/*.test.ts"], 300_000, { maxWorkers: clustersAtOnce }),
+      define("containers", ["test/containers/**/*.test.ts"], 600_000, {
+        maxWorkers: clustersAtOnce,
+      }),
     ],
   },
 });

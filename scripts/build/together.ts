@@ -17,7 +17,7 @@ async function main(scripts: readonly string[]): Promise<void> {
 function run(script: string, isBehind: boolean): Promise<boolean> {
   const child = spawn("npm", ["run", script], { stdio: ["ignore", "pipe", "pipe"] });
   if (isBehind && child.pid !== undefined) {
-    setPriority(child.pid, constants.priority.PRIORITY_BELOW_NORMAL);
+    setPriority(child.pid, constants.priority.PRIORITY_LOW);
   }
   // Forwards whole lines, so that the scripts' lines may alternate but never mix.
   for (const output of [child.stdout, child.stderr]) {

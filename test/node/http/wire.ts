@@ -2,15 +2,14 @@
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
 import { connect as connectTls } from "node:tls";
-import { afterEach } from "vitest";
+import { onTestFinished } from "vitest";
 import { term } from "../../../node/src/consensus/state/ids.ts";
-import { type HttpOptions, type HttpServer, startHttp } from "../../../node/src/http/server.ts";
+import { type HttpOptions, startHttp } from "../../../node/src/http/server.ts";
 import type { ServerTls } from "../../../node/src/http/tls.ts";
 import type { Service } from "../../../node/src/runtime/service.ts";
 import { fixture } from "./fixture.ts";
 
 export const host = "127.0.0.1";
-const running: { server: HttpServer; sockets: Socket[] }[] = [];
 let tls: ServerTls | null = null;
 
 /** Sets the TLS of servers that start from now on; null for none. */
@@ -18,18 +17,15 @@ export function speak(how: ServerTls | null): void {
   tls = how;
 }
 
-afterEach(async () => {
-  for (const { server, sockets } of running.splice(0)) {
-    for (const socket of sockets) socket.destroy();
-    await server.close();
-  }
-});
-
+/** The server ends with the test. */
 export async function start(overrides: Partial<Service> = {}, options: Partial<HttpOptions> = {}) {
   const parts = fixture(overrides);
   const server = await startHttp({ ...parts, host, port: 0, tls, drainMs: 2_000, ...options });
   const sockets: Socket[] = [];
-  running.push({ server, sockets });
+  onTestFinished(async () => {
+    for (const socket of sockets) socket.destroy();
+    await server.close();
+  });
   const open = async (): Promise<Socket> => {
     const socket =
       tls === null
