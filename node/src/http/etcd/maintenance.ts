@@ -31,7 +31,8 @@ export const maintenanceMethods: Readonly<Record<string, Method>> = {
   "etcdserverpb.Maintenance/Hash": method(schema.hashRequest, schema.hashResponse, async (call) => {
     await asRoot(call);
     const { header, hash } = await hashKeys(call, 0);
-    return { header, hash };
+    // Clients take 0 for no answer, and that is the CRC of an empty store.
+    return { header, hash: hash === 0 ? 1 : hash };
   }),
   "etcdserverpb.Maintenance/MoveLeader": method(
     schema.moveLeaderRequest,

@@ -19,6 +19,7 @@ const hashOf = async ({ ask }: Client, revision = 0) => {
 
 test("equal keys have equal hashes at every member, at old revisions as well", async () => {
   const [one, other] = [client(), client()];
+  expect(await one.ask("etcdserverpb.Maintenance/Hash", {})).toHaveProperty("hash");
   const count = 1_500;
   for (const each of [one, other]) {
     for (let at = 0; at < count; at += 1) await put(each, `k${at}`, "1");
