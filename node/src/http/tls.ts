@@ -49,9 +49,9 @@ export function speakTls(
     ...(clientAuthorities.length === 0
       ? {}
       : { requestCert: true, rejectUnauthorized: false, ca: [...clientAuthorities] }),
-    // Clients that speak both get HTTP/1.1, because HTTP/2 serves gRPC only.
+    // A client that speaks both may be a proxy, which needs HTTP/2 for gRPC.
     ALPNCallback: ({ protocols }) =>
-      ["http/1.1", "h2"].find((protocol) => protocols.includes(protocol)),
+      ["h2", "http/1.1"].find((protocol) => protocols.includes(protocol)),
     handshakeTimeout: options.handshakeMs,
   });
   handshakes.on("secureConnection", (socket) => {

@@ -28,7 +28,13 @@ const watch = Buffer.concat([
   literal("content-type", "application/grpc"),
   literal(":path", "/etcdserverpb.Watch/Watch"),
 ]);
+const json = Buffer.concat([
+  literal(":method", "POST"),
+  literal(":scheme", "http"),
+  literal(":path", "/v3/kv/range"),
+]);
 const payloads = fc.oneof(
+  fc.constantFrom(json, Buffer.concat([json, literal("content-length", "4")])),
   fc.constantFrom(put, watch, Buffer.from([0, 0, 0, 0, 3, 10, 1, 97]), Buffer.from([0, 0, 0, 1])),
   fc.uint8Array({ maxLength: 40 }).map((bytes) => Buffer.from(bytes)),
 );

@@ -58,7 +58,7 @@ test.each(["application/grpc", "text/plain"])(
     call.write("x");
     await new Promise((resolve) => call.once("response", resolve));
     call.close(constants.NGHTTP2_PROTOCOL_ERROR);
-    await new Promise((resolve) => call.once("close", resolve));
+    await new Promise((resolve) => call.resume().once("close", resolve));
     expect((await fetch(`http://${host}:${server.port}/status`)).status).toBe(200);
   },
 );

@@ -99,11 +99,12 @@ test("closing cuts those who are still in their handshake", async () => {
   await closed;
 });
 
-test("a key made in the enclave is served with TLS 1.3 alone, and HTTP/2 only to who speaks nothing else", async () => {
+test("a key made in the enclave is served with TLS 1.3 alone, and HTTP/2 to all who offer it", async () => {
   const { server } = await start();
   const { port } = server;
   expect(await agreement(port, {})).toBe("TLSv1.3 without ALPN");
-  expect(await agreement(port, { ALPNProtocols: ["h2", "http/1.1"] })).toBe("TLSv1.3 http/1.1");
+  expect(await agreement(port, { ALPNProtocols: ["h2", "http/1.1"] })).toBe("TLSv1.3 h2");
+  expect(await agreement(port, { ALPNProtocols: ["http/1.1"] })).toBe("TLSv1.3 http/1.1");
   expect(await agreement(port, { maxVersion: "TLSv1.2" })).toMatch(/PROTOCOL_VERSION/);
   expect(await agreement(port, { ALPNProtocols: ["h2"] })).toBe("TLSv1.3 h2");
   expect(await agreement(port, { ALPNProtocols: ["spdy"] })).toMatch(/NO_APPLICATION_PROTOCOL/);

@@ -20,6 +20,7 @@ import { authSecretCommand, headerResponse } from "../../commands/etcd/schema.ts
 import type { Consistency, Service } from "../../runtime/service.ts";
 import { type Bytes, bytesOf } from "../../store/bytes.ts";
 import { userOfCertificate } from "../signIn/certificate.ts";
+import { connectionOf } from "../streamSocket.ts";
 import type { Call } from "./context.ts";
 import { command } from "./method.ts";
 import { type Credentials, isPassword } from "./passwords.ts";
@@ -164,7 +165,7 @@ type Headers = {
 
 /** Browsers send their certificate for any page that makes a request. So web pages need a token. */
 export function shownBy({ authorization: token, origin }: Headers, socket: unknown): Shown {
-  return { token, socket: origin === undefined ? socket : null };
+  return { token, socket: origin === undefined ? connectionOf(socket) : null };
 }
 
 /**

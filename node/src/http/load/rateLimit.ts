@@ -8,6 +8,7 @@ import { networkOfClient } from "../clientAddress.ts";
 import { callerOf } from "../etcd/tokens.ts";
 import { RequestError } from "../message/problem.ts";
 import { userOfCertificate } from "../signIn/certificate.ts";
+import { connectionOf } from "../streamSocket.ts";
 import { networkOf } from "./fairQueue.ts";
 
 export type RateLimit = {
@@ -92,7 +93,8 @@ export function createRateLimit(
     refusalOf(request) {
       const { url = "", headers, socket } = request;
       if (uncounted.test(url)) return null;
-      const caller = callerBy(headers.authorization, socket, networkOfClient(request));
+      const network = networkOfClient(request);
+      const caller = callerBy(headers.authorization, connectionOf(socket), network);
       const decide = (known: string) => {
         const waitMs = take(known);
         return waitMs > 0 ? refusal(waitMs) : null;

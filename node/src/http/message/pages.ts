@@ -11,6 +11,7 @@ import { isIP } from "node:net";
 import { TLSSocket } from "node:tls";
 import { quoted } from "../../errors.ts";
 import type { Service } from "../../runtime/service.ts";
+import { connectionOf } from "../streamSocket.ts";
 import { RequestError } from "./problem.ts";
 
 const allowed = "access-control-allow-origin";
@@ -59,7 +60,7 @@ function isOwn(
   { headers, socket }: IncomingMessage,
   service: Pages["service"],
 ): boolean {
-  const scheme = socket instanceof TLSSocket ? "https" : "http";
+  const scheme = connectionOf(socket) instanceof TLSSocket ? "https" : "http";
   const host = URL.parse(origin)?.hostname.replace(/^\[|\]$/g, "") ?? "";
   const isAddress = host === "localhost" || isIP(host) !== 0;
   if (isAddress && origin === `${scheme}://${headers.host}`) return true;

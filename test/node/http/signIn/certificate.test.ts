@@ -44,6 +44,13 @@ async function startStore() {
       asked.end(JSON.stringify(body));
       return (await bodyOf(await answerTo(asked), 65_536)).toString();
     },
+    async postOverHttp2(path: string, identity: Partial<Identity>) {
+      const options = { ...identity, rejectUnauthorized: false };
+      const session = connectHttp2(`https://${host}:${port}`, options);
+      onTestFinished(() => session.destroy());
+      const stream = session.request({ ":method": "POST", ":path": path }).end("{}");
+      return Buffer.concat(await stream.toArray()).toString();
+    },
     async range(identity: Partial<Identity>) {
       const options = { ...identity, rejectUnauthorized: false };
       const session = connectHttp2(`https://${host}:${port}`, options);
@@ -64,7 +71,7 @@ const denied = "etcdserver: permission denied";
 const nobody = "etcdserver: user name is empty";
 
 test("its common name is the user, in JSON and in gRPC", async () => {
-  const { post, range } = await startStore();
+  const { post, postOverHttp2, range } = await startStore();
   const ada = await operators.issue({ subject: "CN=ada, O=somebody" });
   // Ada is a known user without permission, not an unknown caller.
   expect(await post("/v3/kv/range", { key }, ada)).toContain(denied);
@@ -73,6 +80,8 @@ test("its common name is the user, in JSON and in gRPC", async () => {
   const root = await operators.issue({ subject: "CN=root" });
   expect(await post("/v3/auth/user/list", {}, root)).toContain('"users":["ada"]');
   expect(await range(root)).toBe("");
+  expect(await postOverHttp2("/v3/auth/user/list", root)).toContain('"users":["ada"]');
+  expect(await postOverHttp2("/v3/auth/user/list", {})).toContain(nobody);
   expect(await post("/increment", {}, root)).not.toContain("unauthorized");
 });
 

@@ -1,0 +1,154 @@
+/**
+ * Ordinary requests over HTTP/2. The HTTP/1 server takes each stream for a connection with one request, so all of its
+ * routes and limits apply.
+ *
+ * Safety assumes: a write is done only once the client's window has taken it. So slow readers show as on any socket.
+ */
+import type { Socket } from "node:net";
+import { Duplex } from "node:stream";
+import { TLSSocket } from "node:tls";
+import { answerBlockOf, type RequestHead, requestHeadOf } from "./asHttp1.ts";
+import { createCallsUnderWay } from "./http2/callsUnderWay.ts";
+import { codes, flags, frameBytesMax, headOf, types } from "./http2/frames.ts";
+import type { NewCall } from "./http2/receive.ts";
+import {
+  close,
+  expectBytes,
+  listen,
+  pause,
+  reply,
+  reset,
+  resume,
+  type Stream,
+  send,
+} from "./http2/stream.ts";
+
+export type Http1 = {
+  /** Hands a connection to the HTTP/1 server. */
+  readonly serve: (socket: Duplex) => void;
+  /** Most open requests of all clients. Each costs about as much as a connection. */
+  readonly requestsMax: number;
+};
+
+/** @returns a function that begins a request */
+export function passToHttp1({ serve, requestsMax }: Http1): (call: NewCall) => void {
+  const underWay = createCallsUnderWay(requestsMax);
+  return ({ stream, headers }) => {
+    const hasBody = !stream.isHeard || stream.unread !== null || stream.held !== null;
+    const head = requestHeadOf(headers, hasBody);
+    if (head === null) {
+      reset(stream, codes.protocol);
+      return;
+    }
+    const socket = new StreamSocket(stream);
+    const { onClose } = stream;
+    stream.onClose = () => {
+      onClose(stream);
+      underWay.delete(stream);
+      socket.destroy();
+    };
+    underWay.add(stream);
+    serve(socket);
+    passRequest(stream, socket, head, hasBody && head.length === null);
+  };
+}
+
+/** The connection that a request came by. It has the client's certificate. */
+export function connectionOf<Other>(socket: Other): Other | Socket {
+  return socket instanceof StreamSocket ? socket.stream.wire.socket : socket;
+}
+
+function passRequest(
+  stream: Stream,
+  socket: StreamSocket,
+  { text, length }: RequestHead,
+  isChunked: boolean,
+): void {
+  let left = length ?? Number.POSITIVE_INFINITY;
+  socket.push(text, "latin1");
+  if (length !== null) expectBytes(stream, length);
+  listen(stream, {
+    data(piece) {
+      left -= piece.length;
+      if (left < 0) return reset(stream, codes.protocol);
+      const chunk = isChunked
+        ? [Buffer.from(`${piece.length.toString(16)}\r\n`), piece, lineEnd]
+        : [piece];
+      if (!socket.push(Buffer.concat(chunk))) pause(stream);
+    },
+    end() {
+      if (socket.isAnswered) close(stream);
+      else if (isChunked) socket.push("0\r\n\r\n");
+      else if (length !== null && left > 0) reset(stream, codes.protocol);
+    },
+    drain: () => socket.drained(),
+  });
+}
+
+const lineEnd = Buffer.from("\r\n");
+const headEnd = "\r\n\r\n";
+
+class StreamSocket extends Duplex {
+  readonly stream: Stream;
+  readonly remoteAddress: string | undefined;
+  /** The router takes the URL's scheme from it. */
+  readonly encrypted: boolean;
+  /** The whole answer is sent. */
+  isAnswered = false;
+  /** Ends the write that waits for the client. */
+  #taken: (() => void) | null = null;
+
+  constructor(stream: Stream) {
+    super();
+    this.stream = stream;
+    this.remoteAddress = stream.wire.socket.remoteAddress;
+    this.encrypted = stream.wire.socket instanceof TLSSocket;
+  }
+
+  /** As on a socket of node:net. The server calls it after its answer. */
+  destroySoon(): void {
+    this.end(() => this.destroy());
+  }
+
+  drained(): void {
+    const taken = this.#taken;
+    this.#taken = null;
+    taken?.();
+  }
+
+  override _read(): void {
+    if (this.stream.isPaused) resume(this.stream);
+  }
+
+  override _write(bytes: Buffer, _encoding: string, taken: () => void): void {
+    const body = this.stream.hasHead ? bytes : this.#sendHead(bytes);
+    if (send(this.stream, body)) taken();
+    else this.#taken = taken;
+  }
+
+  /** The server writes a head in one piece. @returns the bytes after it */
+  #sendHead(bytes: Buffer): Buffer {
+    const end = bytes.indexOf(headEnd);
+    const block = answerBlockOf(bytes.toString("latin1", 0, end));
+    if (end < 0 || block.length >= frameBytesMax) reset(this.stream, codes.internal);
+    else reply(this.stream, block, { isLast: false });
+    return bytes.subarray(end + headEnd.length);
+  }
+
+  /** After an early answer the server reads on for a while, see linger.ts: curl takes a reset then for a failure. */
+  override _final(done: () => void): void {
+    const { stream } = this;
+    this.isAnswered = stream.hasHead && !stream.isClosed;
+    if (this.isAnswered) stream.wire.push(headOf(types.data, flags.endStream, stream.id, 0));
+    done();
+    if (stream.isHeard) this.destroy();
+  }
+
+  override _destroy(error: Error | null, done: (error: Error | null) => void): void {
+    const { stream, isAnswered } = this;
+    if (isAnswered && stream.isHeard) close(stream);
+    // After an answer the rest of the request is of no use, but it is no error (RFC 9113 §8.1).
+    if (!stream.isClosed) reset(stream, isAnswered ? codes.none : codes.internal);
+    done(error);
+  }
+}
