@@ -13,6 +13,8 @@ x-node: &node
   volumes: ["/var/run/docker.sock:/var/run/docker.sock"]
 
 services:
+  # The nodes are root here: what they wrote stays theirs.
+  disks: { command: ["true"] }
   node1: *node
   node2: *node
   node3: *node

@@ -41,8 +41,10 @@ test("it goes on without the leader's container, and heals by `up`", async () =>
   for (const url of project.urls) await increment(url);
 });
 
-test("it resumes its counter after its containers were removed", async () => {
+test("it resumes its counter after its containers were removed, also from files that root wrote", async () => {
   await project.compose("down");
+  const disk = ["--volume", `${project.name}_node1:/data`, "--user", "0", "--network", "none"];
+  await docker(["run", "--rm", ...disk, project.image, "chown", "-R", "0:0", "/data"]);
   await project.compose("up", "--wait");
   for (const url of project.urls) await increment(url);
   expect(await project.compose("logs", "set-up")).toContain("found on chain");

@@ -20,6 +20,7 @@ const serviceSchema = z.looseObject({
   volumes: z.array(volumeSchema).default([]),
   networks: z.record(z.string(), z.unknown()).optional(),
   healthcheck: z.looseObject({}).optional(),
+  depends_on: z.record(z.string(), z.unknown()).optional(),
 });
 /** The part of the output of `docker compose config --format json` that is read here. */
 export const baseSchema = z.object({
@@ -126,12 +127,15 @@ function nodeService(service: Service, placed: PlacedNode, options: ModelOptions
   const links = linksIn(place)
     .filter(({ numbers }) => numbers.includes(number))
     .map(({ key }) => [key, { aliases: [aliasOf(name)] }]);
+  // The host's folders need no new owner.
+  const { disks, ...needed } = node.depends_on ?? {};
   const { mesh, ...otherNetworks } = networks ?? {};
   const { PEER_ENDPOINT: peerEndpoint = "" } = node.environment;
   const [, peerPort] = peerEndpoint.split(":");
   const group = engineGroup();
   return {
     ...node,
+    depends_on: needed,
     ...(group === null ? {} : { group_add: [group] }),
     // The clock is loaded before the program's own file, which is the last argument.
     command: node.command.toSpliced(-1, 0, "--import", preloadTarget),
