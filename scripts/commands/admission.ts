@@ -1,16 +1,12 @@
 /** `admission`: has a cluster's store accept a workload as a user by its quote, and writes its certificate. */
-import { generateKeyPairSync } from "node:crypto";
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { type Command, Option } from "commander";
-import { z } from "zod";
 import { makeFolder } from "../../node/src/folder.ts";
 import { EnclaveError } from "../../node/src/tee/keyProof.ts";
-import { proveWorkload } from "../../node/src/tee/workload.ts";
+import { admit } from "../lib/admit.ts";
 import { address, dataDirOption, folder, httpUrl } from "../lib/arguments.ts";
 import { exitCodes, newCommand, type Result } from "../lib/command.ts";
-import { post } from "../lib/post.ts";
-import { anybody } from "../lib/speakTo.ts";
 import { guestSocket, layoutOf } from "../testbed/cluster/layout.ts";
 import { readRecord } from "../testbed/cluster/record.ts";
 
@@ -20,13 +16,6 @@ type Parsed = {
   readonly contract?: string;
   readonly dataDir: string;
 };
-
-const offered = z.object({
-  nonce: z.string().regex(/^[0-9a-f]{64}$/),
-  chainId: z.number().int().positive(),
-  contract: z.string().regex(/^0x[0-9a-f]{40}$/),
-});
-const accepted = z.object({ user: z.string(), certificate: z.string() });
 
 export function command(): Command {
   return newCommand({
@@ -58,22 +47,14 @@ export function command(): Command {
 export async function main(args: readonly string[]): Promise<Result> {
   const admission = command().parse(args, { from: "user" });
   const { dir, agent, contract, dataDir } = admission.opts<Parsed>();
-  const url = new URL("/admission", admission.processedArgs[0] as string);
-  const { nonce, ...cluster } = offered.parse(await post(url, {}, anybody));
-  if (contract !== undefined && contract !== cluster.contract) {
-    throw new Error(`${url.origin} belongs to the cluster of ${cluster.contract}, not ${contract}`);
-  }
-  const { publicKey, privateKey } = generateKeyPairSync("ec", { namedCurve: "P-256" });
-  const der = publicKey.export({ type: "spki", format: "der" }).toString("hex");
-  const proof = await proveWorkload(agent, cluster, { publicKey: der, nonce }).catch((error) => {
+  const node = new URL(admission.processedArgs[0] as string);
+  const { user, certificate, key } = await admit(node, { agent, contract }).catch((error) => {
     const isAway = error instanceof EnclaveError && error.fault.code === "enclave.unreachable";
     if (!isAway || agent !== undefined) throw error;
     throw new Error(`${error.message}; ${agentExpected(dataDir)}`, { cause: error });
   });
-  const { user, certificate } = accepted.parse(await post(url, proof, anybody));
   await makeFolder(dir);
   const [certificateFile, keyFile] = [join(dir, "workload.pem"), join(dir, "workload-key.pem")];
-  const key = privateKey.export({ type: "pkcs8", format: "pem" });
   await writeFile(keyFile, key, { mode: 0o600 });
   await writeFile(certificateFile, certificate);
   const document = { user, certificate: certificateFile, key: keyFile };

@@ -58,9 +58,11 @@ export type WorkloadProof = Pick<BootProof, "quote" | "eventLog" | "keyProof"> &
   readonly nonce: string;
   /** Signature of the derived key in `keyProof` over the report data: 65 bytes, 0x-hex, v 0 or 1. */
   readonly signature: string;
+  /** Present if it wants to be the members' own app, and not a user by its compose hash. */
+  readonly user?: string | undefined;
 };
 
-/** A user of the store that is identified by its code: `appId/composeHash`, hex. */
+/** A user of the store that is identified by its code: `appId/composeHash` in hex, or the members' own app. */
 export type AdmittedWorkload = { readonly user: string; readonly publicKey: string };
 
 /**

@@ -1,6 +1,6 @@
 /**
  * Decides whether a quote is valid for a workload's key. The rules are those for members, except for the code that may
- * run: the list of users determines that.
+ * run: the list of users determines that. The members' own app has to run code that the contract allows for members.
  *
  * Machines, OS images and the KMS must be those that the membership contract admits for members.
  */
@@ -9,6 +9,8 @@ import type { VerifyWorkload, WorkloadProof } from "../runtime/attestation.ts";
 import { check, rejectFirst } from "./check.ts";
 import { readEventLog } from "./eventLog.ts";
 import { type EvidenceJudge, judgeEvidence } from "./judgeEvidence.ts";
+import { keyChecks } from "./keyProof.ts";
+import type { Enclave } from "./own/enclave.ts";
 import { addressOf, personalHash, recoverPublicKey } from "./own/wallet.ts";
 import { readPck } from "./quote/pck.ts";
 import { parseQuote, rejected } from "./quote/quote.ts";
@@ -17,6 +19,7 @@ import { type Cluster, readWorkloadProof, workloadReportData } from "./workload.
 /** The returned function throws QuoteError, or ChainError when the contract cannot be read. */
 export function createWorkloadVerification(
   verifier: EvidenceJudge & { readonly cluster: Cluster },
+  own: Pick<Enclave, "appId" | "kmsRoot">,
 ): VerifyWorkload {
   return async (sent, isUser) => {
     const proof = readWorkloadProof(sent);
@@ -25,13 +28,24 @@ export function createWorkloadVerification(
     rejectFirst([check("report data", bytesToHex(reportData), quote.reportData)]);
     const log = readEventLog(proof.eventLog);
     const { appId, composeHash, instanceId } = log.facts;
-    const user = `${appId}/${composeHash}`;
+    const user = proof.user ?? `${appId}/${composeHash}`;
     // Do the expensive checks only for workloads that would be admitted.
     if (!(await isUser(user))) throw rejected("app and compose hash", notAllowed(user));
     const presented = { ...proof, wallet: signerOf(proof, reportData) };
+    const isOwnApp = proof.user !== undefined;
+    if (isOwnApp) {
+      // This user exists in every cluster, so it takes a key of the app to get any further.
+      const holder = { wallet: presented.wallet, instanceId: instanceId ?? "" };
+      rejectFirst([
+        check("app id", own.appId, appId ?? "none"),
+        ...keyChecks(proof.keyProof, { ...own, ...holder, kind: "workload" }),
+      ]);
+    }
     const evidence = { proof: presented, quote, log, pck: readPck(quote) };
     await judgeEvidence(verifier, evidence, (admission) => ({
-      admission: { ...admission, appId: appId ?? "", composeHashAllowed: true },
+      admission: isOwnApp
+        ? admission
+        : { ...admission, appId: appId ?? "", composeHashAllowed: true },
       record: { instanceId: instanceId ?? "" },
       kind: "workload",
     }));

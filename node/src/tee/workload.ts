@@ -9,6 +9,7 @@ import { keccak_256 } from "@noble/hashes/sha3";
 import { bytesToHex, concatBytes, hexToBytes } from "@noble/hashes/utils";
 import * as AbiParameters from "ox/AbiParameters";
 import { z } from "zod";
+import { ownApp } from "../commands/etcd/rights.ts";
 import type { WorkloadProof } from "../runtime/attestation.ts";
 import { proveKey, purposeOf } from "./keyProof.ts";
 import { guestAgent } from "./own/agent.ts";
@@ -79,6 +80,7 @@ const proofSchema = z.object({
   ...quotedSchema.shape,
   signature: z.string().regex(/^0x[0-9a-f]{128}0[01]$/, "expected 65 bytes of 0x-hex"),
   keyProof: keyProofSchema,
+  user: z.literal(ownApp, `expected ${ownApp}, or none`).optional(),
 });
 
 /** @throws QuoteError quote.malformed */

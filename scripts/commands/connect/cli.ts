@@ -1,5 +1,6 @@
 /** The options of `connect`: those of `verify`, and where to listen. */
-import type { Command } from "commander";
+import { type Command, InvalidArgumentError, Option } from "commander";
+import { folder } from "../../lib/arguments.ts";
 import { newCommand } from "../../lib/command.ts";
 import { wholeNumber } from "../../lib/wholeNumber.ts";
 import { type VerifyOptions, verifyOptionsOf, withVerifyOptions } from "../verify/cli.ts";
@@ -9,8 +10,24 @@ export type ConnectOptions = VerifyOptions & {
   readonly port: number;
   /** null: members get no certificate. */
   readonly identity: IdentityFiles | null;
+  /** null: it leads to all members that pass. */
+  readonly own: OwnOptions | null;
 };
-type Parsed = { readonly port: number } & Partial<IdentityFiles>;
+export type OwnOptions = {
+  /** The port of the node on this machine. */
+  readonly nodePort: number;
+  /** undefined: dstack's own guest agent. */
+  readonly agent: string | undefined;
+  readonly secrets: readonly string[];
+  readonly secretsDir: string;
+};
+type Parsed = Partial<IdentityFiles> & {
+  readonly port: number;
+  readonly own?: number;
+  readonly agent?: string;
+  readonly secret: readonly string[];
+  readonly secretsDir: string;
+};
 
 /** etcd's own port. */
 const portOfEtcd = 2_379;
@@ -22,18 +39,50 @@ minutes: a member that no longer passes loses its connections.
 
 With --cert and --key it shows members a certificate, as \`admission\` writes it: then every program of this machine
 that speaks with it is that user. The files are read again for each connection.
+
+With --own it runs beside a node in a member's CVM, in the same network namespace. It leads to that node alone, needs
+no chain, and stays signed in as members/app, who may read and write the keys that begin with /members/app/. Each
+--secret becomes a file with 64 hex digits that dstack's KMS derives from its name: the same at all members, and in
+every release.
 `;
+
+/** The names of the options that go with --own, as commander has them. */
+const ofOwn = ["own", "agent", "secret", "secretsDir"];
 
 /** @throws UsageError; HelpWanted for `--help` */
 export function parseConnectOptions(args: readonly string[]): ConnectOptions {
   const connect = command().parse(args, { from: "user" });
-  const { port, cert, key } = connect.opts<Parsed>();
+  const { port, cert, key, own: nodePort, agent, secret, secretsDir } = connect.opts<Parsed>();
+  const own = nodePort === undefined ? null : { nodePort, agent, secrets: secret, secretsDir };
+  refuseMixed(connect, own !== null);
   if ((cert === undefined) !== (key === undefined)) {
     connect.error("error: expected --cert and --key together");
   }
   const identity = cert === undefined || key === undefined ? null : { cert, key };
   // One member that is down must not cut clients off from the others.
-  return { ...verifyOptionsOf(connect), port, identity, quorum: true, verbose: false };
+  return { ...verifyOptionsOf(connect), port, identity, own, quorum: true, verbose: false };
+}
+
+function refuseMixed(connect: Command, isOwn: boolean): void {
+  const stray = connect.options.find((option) => {
+    const name = option.attributeName();
+    const isGiven = connect.getOptionValueSource(name) === "cli";
+    return isGiven && name !== "port" && name !== "json" && ofOwn.includes(name) !== isOwn;
+  });
+  const named = stray?.long ?? (isOwn ? connect.args[0] : undefined);
+  if (named === undefined) return;
+  connect.error(
+    isOwn
+      ? `error: --own leads to the node of this machine, and verifies nothing: expected it without ${named}`
+      : `error: ${named} is for a member's own CVM: expected --own as well`,
+  );
+}
+
+function secretNames(text: string, before: readonly string[]): readonly string[] {
+  if (/^[a-z][a-z0-9_-]{0,62}$/.test(text)) return [...before, text];
+  throw new InvalidArgumentError(
+    "Expected a name such as postgres: up to 63 lower-case letters, digits, - and _.",
+  );
 }
 
 export function command(): Command {
@@ -46,11 +95,29 @@ export function command(): Command {
       ["connect 0x… --rpc https://eth.example", "then: etcdctl get greeting"],
       ["connect --root dev --port 2400", "to the local cluster, after `start --tls`"],
       ["connect 0x… --cert workload.pem --key workload-key.pem", "as a workload"],
+      ["connect --own 8080 --secret postgres", "beside a node, in a member's CVM"],
     ],
     ends: ["it was stopped", "no quorum passes, or the chain cannot say"],
   });
   return withVerifyOptions(connect)
     .option("--port <port>", "where to listen", (text) => wholeNumber(text, 1, 65_535), portOfEtcd)
     .option("--cert <file>", "a client certificate to sign in with")
-    .option("--key <file>", "the certificate's private key");
+    .option("--key <file>", "the certificate's private key")
+    .option("--own <port>", "leads to the node at this port of 127.0.0.1, as members/app", (text) =>
+      wholeNumber(text, 1, 65_535),
+    )
+    .addOption(
+      new Option(
+        "--secret <name>",
+        "with --own: writes a password that all members share; repeatable",
+      )
+        .default([], "none")
+        .argParser(secretNames),
+    )
+    .option("--secrets-dir <folder>", "with --own: where secrets go", folder, "/run/secrets")
+    .addOption(
+      new Option("--agent <endpoint>", "with --own: the guest agent, if not dstack's own").env(
+        "DSTACK_SIMULATOR_ENDPOINT",
+      ),
+    );
 }

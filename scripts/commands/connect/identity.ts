@@ -40,7 +40,11 @@ export function identityIn(files: IdentityFiles): () => Identity {
 }
 
 function read(files: IdentityFiles): Identity {
-  const [cert, key] = [readPem(files.cert), readPem(files.key)];
+  return identityOf(readPem(files.cert), readPem(files.key));
+}
+
+/** Both are PEM. */
+export function identityOf(cert: string, key: string): Identity {
   const endsMs = Date.parse(new X509Certificate(cert).validTo);
   return { secureContext: createSecureContext({ cert, key }), endsMs };
 }

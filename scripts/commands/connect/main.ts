@@ -1,53 +1,25 @@
-/** `connect`: local programs speak to it without TLS, and it speaks to verified enclaves. */
+/** `connect`: local programs speak to it without TLS, and it speaks to enclaves. */
 import { exitCodes, type Result } from "../../lib/command.ts";
 import { stopRequested } from "../../lib/stopRequested.ts";
-import { complain } from "../../lib/terminal.ts";
 import { host } from "../../testbed/cluster/ports.ts";
-import { judge } from "../verify/main.ts";
-import { isAccepted, type Report, refusalOf, summaryOf } from "../verify/report.ts";
-import { mayPassSoon } from "../verify/verify.ts";
 import { parseConnectOptions } from "./cli.ts";
-import { identityIn } from "./identity.ts";
-import { type Member, openTunnel, type Trusted } from "./tunnel.ts";
-
-/** Time between two checks. Members judge one another equally often. */
-const againMs = 300_000;
-/** Used while a member does not pass, as during a restart. */
-const soonMs = 30_000;
 
 export async function main(args: readonly string[]): Promise<Result> {
-  const { port, identity: files, ...options } = parseConnectOptions(args);
-  const identity = files === null ? () => null : identityIn(files);
-  const report = await judge(options);
-  let summary = summaryOf(report);
-  if (!isAccepted(report)) throw new Error(refusalOf(report));
-  const first = trustedIn(report, []);
-  if (first.members.length === 0) {
-    throw new Error("no member has a TLS key of its enclave: expected nodes with TLS=attested");
-  }
-  const look = async (before: readonly Member[]) => {
-    const next = await judge(options);
-    if (summaryOf(next) !== summary) complain(summaryOf(next));
-    summary = summaryOf(next);
-    return trustedIn(next, before);
-  };
-  await openTunnel(port, first, look, identity);
+  const options = parseConnectOptions(args);
+  const { port, own } = options;
   const url = `http://${host}:${port}`;
-  const text = `${summary}\n${url} leads to them, until Ctrl-C.`;
-  return { exitCode: exitCodes.done, document: { url }, text, rest: stopRequested() };
-}
-
-/** @param before the members trusted until now */
-function trustedIn({ verdict }: Report, before: readonly Member[]): Trusted {
-  const { members, logs } = verdict;
-  const trusted = members.flatMap((member) => {
-    const { endpoint, pin } = member;
-    if (pin !== null) return [{ endpoint, pin }];
-    // While a leader is replaced, members may disagree about it. Their enclaves are still the same.
-    return mayPassSoon(member) ? before.filter((known) => known.endpoint === endpoint) : [];
+  const done = (text: string) => ({
+    exitCode: exitCodes.done,
+    document: { url },
+    text,
+    rest: stopRequested(),
   });
-  return {
-    members: logs.forks.length === 0 ? trusted : [],
-    againMs: members.every(({ passes }) => passes) ? againMs : soonMs,
-  };
+  // Each is loaded only when it is needed: the verifier would take memory in every member's CVM.
+  if (own === null) {
+    const { connectToVerified } = await import("./verified.ts");
+    return done(`${await connectToVerified(options)}\n${url} leads to them, until Ctrl-C.`);
+  }
+  const { connectToOwn } = await import("./ownNode.ts");
+  await connectToOwn(port, own);
+  return done(`${url} leads to the node at port ${own.nodePort}.`);
 }

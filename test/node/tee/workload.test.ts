@@ -95,3 +95,16 @@ test("what is no proof is told so", async () => {
     expect(fault).toMatchObject({ code: "quote.malformed" });
   }
 });
+
+test("the members' own app is whoever runs code that the contract allows for members", async () => {
+  const own = { ...proof, user: "members/app" };
+  const isOwn = async (name: string) => name === own.user;
+  const allowing = (composeHashAllowed: boolean) =>
+    verifier({ appId: simulator.appId, composeHashAllowed });
+  await expect(allowing(true)(own, isOwn)).resolves.toMatchObject({ user: "members/app" });
+  expect(await faultOf(allowing(false)(own, isOwn))).toMatchObject({ check: "compose hash" });
+  const ofAnotherApp = verifier({ composeHashAllowed: true });
+  expect(await faultOf(ofAnotherApp(own, isOwn))).toMatchObject({ check: "app id" });
+  const asRoot = allowing(true)({ ...proof, user: "root" }, async () => true);
+  expect(await faultOf(asRoot)).toMatchObject({ code: "quote.malformed" });
+});

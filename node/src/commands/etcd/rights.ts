@@ -38,6 +38,18 @@ export type Rights = {
 };
 
 export const rootRole = "root";
+/**
+ * The user of programs beside the nodes, in the members' own CVMs. Its name holds no compose hash, so it outlasts
+ * releases. It exists in every store, and may read and write the keys that begin with `ownAppPrefix`.
+ */
+export const ownApp = "members/app";
+export const ownAppPrefix = `/${ownApp}/`;
+const ownAppPermission: Permission = {
+  type: "READWRITE",
+  key: bytesOf(ownAppPrefix),
+  // "0" follows "/".
+  range_end: bytesOf(`/${ownApp}0`),
+};
 export const enabledKey = bytesOf("auth/enabled");
 /** Signs tokens: 32 random bytes, created with the first token. */
 export const secretKey = bytesOf("auth/secret");
@@ -120,7 +132,8 @@ const encodedName = remembering((name) => asciiJson(nameOf(name)));
 export function rolesOf(lookup: Lookup, name: string): readonly string[] | null {
   const user = userIn(lookup, name);
   const given = parseJson(givenTo(lookup, name)) as readonly string[];
-  return user === null && given.length === 0 ? null : [...(user?.roles ?? []), ...given];
+  const exists = user !== null || given.length > 0 || name === ownApp;
+  return exists ? [...(user?.roles ?? []), ...given] : null;
 }
 
 /** The roles that the contract gives, as text that can be compared for changes. */
@@ -148,7 +161,7 @@ export function provesItself(name: string): boolean {
 }
 
 export function isWorkload(name: string): boolean {
-  return /^[0-9a-f]{40}\/[0-9a-f]{64}$/i.test(name);
+  return name === ownApp || /^[0-9a-f]{40}\/[0-9a-f]{64}$/i.test(name);
 }
 
 export function recordOf(value: User | Role): Bytes {
@@ -182,6 +195,7 @@ export function rightsOf(lookup: Lookup, caller: string | null): Rights {
   }
   if (roles.includes(rootRole)) return everything;
   const permissions = roles.flatMap((role) => roleIn(lookup, role)?.permissions ?? []);
+  if (caller === ownApp) permissions.push(ownAppPermission);
   const require = (wanted: Exclude<PermissionType, "READWRITE">) => (interval: Interval) => {
     const given = permissions.filter(({ type }) => type === wanted || type === "READWRITE");
     if (!covers(given.map(rangeOf), interval)) throw new EtcdError("permissionDenied");

@@ -33,7 +33,15 @@ import {
 import { livePath } from "./live.ts";
 import { describeApi } from "./openapi.ts";
 
-const proofFields = ["publicKey", "nonce", "quote", "eventLog", "signature", "keyProof"] as const;
+const proofFields = [
+  "publicKey",
+  "nonce",
+  "quote",
+  "eventLog",
+  "signature",
+  "keyProof",
+  "user",
+] as const;
 
 export const nodeRoutes: readonly Endpoint[] = [
   { method: "GET", path: "/", about: "this list; in a browser, the console", handle: list },
@@ -111,7 +119,10 @@ export const nodeRoutes: readonly Endpoint[] = [
     method: "POST",
     path: "/admission",
     about: "signs in a workload by its quote: {} gives a nonce; a proof over it, a certificate",
-    body: Object.fromEntries(proofFields.map((name) => [name, "as /attestation has it"])),
+    body: {
+      ...Object.fromEntries(proofFields.map((name) => [name, "as /attestation has it"])),
+      user: "members/app, for a program in a member's CVM; without it APP_ID/COMPOSE_HASH",
+    },
     handle: admission,
   },
   { method: "GET", path: "/metrics", about: "for Prometheus", type: "text/plain", handle: metrics },

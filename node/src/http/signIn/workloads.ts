@@ -30,7 +30,7 @@ export function authorityBy(secret: Bytes): KeyObject {
   return createPrivateKey({ key, format: "der", type: "pkcs8" });
 }
 
-/** @param user `appId/composeHash` */
+/** @param user `appId/composeHash`, or `members/app` */
 export function subjectOf(user: string): { readonly unit: string; readonly name: string } {
   const [unit = "", name = ""] = user.split("/");
   return { unit, name };

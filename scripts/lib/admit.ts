@@ -1,0 +1,46 @@
+/** Inside a CVM: gets a certificate for a new key from a node, by a quote over that key. */
+import { generateKeyPairSync } from "node:crypto";
+import { z } from "zod";
+import { proveWorkload } from "../../node/src/tee/workload.ts";
+import { post } from "./post.ts";
+import { anybody } from "./speakTo.ts";
+
+export type AdmissionRequest = {
+  /** The guest agent; undefined: dstack's own. */
+  readonly agent: string | undefined;
+  /** Any other cluster is refused. */
+  readonly contract?: string | undefined;
+  /** `members/app`; absent: the user is APP_ID/COMPOSE_HASH. */
+  readonly user?: string;
+};
+
+/** Certificate and key are PEM. */
+export type Admitted = {
+  readonly user: string;
+  readonly certificate: string;
+  readonly key: string;
+};
+
+const offered = z.object({
+  nonce: z.string().regex(/^[0-9a-f]{64}$/),
+  chainId: z.number().int().positive(),
+  contract: z.string().regex(/^0x[0-9a-f]{40}$/),
+});
+const accepted = z.object({ user: z.string(), certificate: z.string() });
+
+/** @throws EnclaveError; Error if the node refuses */
+export async function admit(
+  node: URL,
+  { agent, contract, user }: AdmissionRequest,
+): Promise<Admitted> {
+  const url = new URL("/admission", node);
+  const { nonce, ...cluster } = offered.parse(await post(url, {}, anybody));
+  if (contract !== undefined && contract !== cluster.contract) {
+    throw new Error(`${url.origin} belongs to the cluster of ${cluster.contract}, not ${contract}`);
+  }
+  const { publicKey, privateKey } = generateKeyPairSync("ec", { namedCurve: "P-256" });
+  const der = publicKey.export({ type: "spki", format: "der" }).toString("hex");
+  const proof = await proveWorkload(agent, cluster, { publicKey: der, nonce });
+  const answer = accepted.parse(await post(url, { ...proof, user }, anybody));
+  return { ...answer, key: privateKey.export({ type: "pkcs8", format: "pem" }).toString() };
+}
