@@ -66,9 +66,12 @@ test("another checkout, later and with other file modes, builds the same image",
   await git(folder, "clone", "--quiet", "--config", "tar.umask=0077", here, there);
   const checks = await checkRelease({ repository: there, record, version, oci: null, note });
 
+  const [, connectDigest] = release.connect?.image.split("example.org/node@") ?? [];
+  expect(connectDigest).not.toBe(release.imageDigest);
   expect(checks).toEqual([
     { what: "image digest", expected: release.imageDigest, found: release.imageDigest },
     { what: "image id", expected: release.imageId, found: release.imageId },
+    { what: "connect's digest", expected: connectDigest, found: connectDigest },
     { what: "template hash", expected: release.templateHash, found: release.templateHash },
     {
       what: "its image",

@@ -13,6 +13,8 @@ export type Project = {
   readonly image: string;
   /** The URLs of node1, node2 and node3. */
   readonly urls: readonly string[];
+  /** The published ports of compose/postgres.yaml. */
+  readonly databasePorts: readonly number[];
   /** Runs `docker compose` from the project's root, like a person. Resolves with its standard output. */
   compose(...args: readonly string[]): Promise<string>;
   containerOf(service: string): Promise<string>;
@@ -23,8 +25,9 @@ export type Project = {
 export async function openProject(...files: readonly string[]): Promise<Project> {
   const id = Math.random().toString(36).slice(2, 8);
   const image = `dstack-cluster:test-${id}`;
-  const basePort = await findBasePort(3);
+  const basePort = await findBasePort(6);
   const ports = [basePort, basePort + 1, basePort + 2] as const;
+  const databasePorts = ports.map((port) => port + 3);
   const name = `dstack-cluster-${id}`;
   const env = {
     ...process.env,
@@ -34,17 +37,22 @@ export async function openProject(...files: readonly string[]): Promise<Project>
     NODE1_PORT: String(ports[0]),
     NODE2_PORT: String(ports[1]),
     NODE3_PORT: String(ports[2]),
+    DATABASE1_PORT: String(databasePorts[0]),
+    DATABASE2_PORT: String(databasePorts[1]),
+    DATABASE3_PORT: String(databasePorts[2]),
   };
   const compose = (...args: readonly string[]) => docker(["compose", ...args], env);
   return {
     name,
     image,
     urls: ports.map((port) => `http://127.0.0.1:${port}`),
+    databasePorts,
     compose,
     containerOf: async (service) => (await compose("ps", "--all", "--quiet", service)).trim(),
     async remove() {
       await compose("down", "--volumes", "--timeout", "5");
-      await docker(["image", "rm", "--force", image, `${image}-testbed`], env);
+      const images = ["", "-testbed", "-connect", "-postgres"].map((ending) => `${image}${ending}`);
+      await docker(["image", "rm", "--force", ...images], env);
     },
   };
 }

@@ -1,6 +1,7 @@
 /** Decides what to deploy, from earlier decisions and the present options. */
 import { UsageError } from "../../lib/command.ts";
 import { type ClusterValues, problemsIn } from "../release/appCompose.ts";
+import { readFurtherServices } from "../release/furtherServices.ts";
 import type { DeployOptions } from "./cli.ts";
 import type { Address, Bytes32, Deployment } from "./deployment.ts";
 
@@ -25,6 +26,7 @@ export function chooseDeployment(
     ...(options.contract === undefined && before?.creation ? { creation: before.creation } : {}),
     release: options.release ?? before?.release ?? missing("--release, what the nodes run"),
     values: valuesOf({ ...before?.values, ...options.values }),
+    ...furtherServicesOf(before, options),
     gateway: gatewayOf(before, options),
     devices: devicesOf(before?.devices ?? [], options),
     osImages: union(before?.osImages ?? [], options.osImage),
@@ -50,6 +52,15 @@ function valuesOf(values: ClusterValues): Deployment["values"] {
   const problems = problemsIn({ ...values, CONTRACT_ADDRESS: `0x${"11".repeat(20)}` });
   if (problems.length > 0) throw new UsageError(problems.join("\nerror: "));
   return values;
+}
+
+function furtherServicesOf(
+  before: Deployment | null,
+  { with: file }: DeployOptions,
+): Pick<Deployment, "furtherServices"> {
+  if (typeof file === "string") return { furtherServices: readFurtherServices(file) };
+  const { furtherServices } = before ?? {};
+  return file === false || furtherServices === undefined ? {} : { furtherServices };
 }
 
 /** Without a gateway, members' files would be written that no node accepts. */

@@ -9,6 +9,7 @@ import { z } from "zod";
 import { makeFolder } from "../../../node/src/folder.ts";
 import { readTextIfThere } from "../../../node/src/textFile.ts";
 import { readJson } from "../../lib/readJson.ts";
+import { furtherServicesSchema } from "../release/furtherServices.ts";
 
 export const address = z.templateLiteral(["0x", z.string().regex(/^[0-9a-f]{40}$/)]);
 const bytes32 = z.templateLiteral(["0x", z.string().regex(/^[0-9a-f]{64}$/)]);
@@ -30,6 +31,8 @@ const schema = z.strictObject({
   release: z.string(),
   /** Values by the names of a node's variables, without CONTRACT_ADDRESS. */
   values: z.record(z.string(), z.string()),
+  /** The content of the file of `--with`; absent: nodes run alone. */
+  furtherServices: furtherServicesSchema.optional(),
   /** Domain of the dstack gateway before the CVMs; null: none, or each member's file has it. */
   gateway: z.string().nullable(),
   /** "any", or a list of devices. */

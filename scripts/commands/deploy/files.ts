@@ -5,22 +5,21 @@ import { join } from "node:path";
 import { z } from "zod";
 import { makeFolder } from "../../../node/src/folder.ts";
 import { readEnvironmentText } from "../../../node/src/textFile.ts";
-import { appComposeOf } from "../release/appCompose.ts";
 import { composeHashOf, parseAppCompose } from "../release/composeHash.ts";
-import { readTemplate } from "../release/records.ts";
+import { appComposeOfRelease } from "../release/machine.ts";
 import { type Address, type Bytes32, type Deployment, fileNames } from "./deployment.ts";
 import { hostFiles } from "./hosts.ts";
 
 export type AppCompose = { readonly text: string; readonly hash: Bytes32 };
 type Deployed = Deployment & { readonly contract: Address };
 
-/** @param record the file of the releases. @throws RecordError */
+/** @param record the file of the releases. @throws RecordError, UsageError */
 export async function appComposeFor(
   record: string,
-  { release, values, contract }: Deployed,
+  { release, values, contract, furtherServices }: Deployed,
 ): Promise<AppCompose> {
-  const template = await readTemplate(record, release);
-  const text = appComposeOf(template, { ...values, CONTRACT_ADDRESS: contract });
+  const all = { ...values, CONTRACT_ADDRESS: contract };
+  const text = await appComposeOfRelease({ record, release }, all, furtherServices);
   return { text, hash: `0x${composeHashOf(Buffer.from(text))}` };
 }
 

@@ -128,6 +128,7 @@ export async function recordMadeUp(folder: string, version: string): Promise<str
     image,
     imageDigest: digest,
     imageId: null,
+    connect: { image, imageId: null },
     template: `releases/${version}/app-compose.json`,
     templateHash: composeHashOf(template),
     reproduce: "nothing: it was made up",

@@ -125,6 +125,16 @@ export function appComposeOf(template: Uint8Array, values: ClusterValues): strin
   return textOf({ ...content, docker_compose_file });
 }
 
+/** The same app-compose.json with a changed compose file. */
+export function withComposeFile(
+  appCompose: string,
+  change: (composeFile: string) => string,
+): string {
+  const content = parseAppCompose(Buffer.from(appCompose));
+  const { docker_compose_file: before } = content;
+  return textOf({ ...content, docker_compose_file: change(String(before)) });
+}
+
 /**
  * Enables the engine's socket, a comment in the template: nodes without deployments never see it.
  */

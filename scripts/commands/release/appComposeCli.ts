@@ -6,6 +6,8 @@ import type { ClusterValues } from "./appCompose.ts";
 export type AppComposeOptions = {
   readonly values: ClusterValues;
   readonly release: string;
+  /** A compose file with further services. */
+  readonly with?: string;
   readonly output: string;
   readonly record: string;
 };
@@ -30,6 +32,10 @@ export function command(): Command {
   })
     .argument("<NAME=value...>", "RPC_URLS and CONTRACT_ADDRESS at least", collectValues)
     .requiredOption("--release <version>", "what the nodes run, of those that are recorded")
+    .option(
+      "--with <file>",
+      "a compose file with services to run beside each node: see docs/postgres.md",
+    )
     .option("--output <file>", "what to write", "app-compose.json")
     .option("--record <file>", "the file that lists the releases", "compose/releases.json");
 }

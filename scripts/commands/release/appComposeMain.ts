@@ -2,17 +2,19 @@
 import { readFile, writeFile } from "node:fs/promises";
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
 import { complain } from "../../lib/terminal.ts";
-import { appComposeOf, problemsIn, secretsIn } from "./appCompose.ts";
+import { problemsIn, secretsIn } from "./appCompose.ts";
 import { parseAppComposeOptions } from "./appComposeCli.ts";
 import { composeHashOf } from "./composeHash.ts";
-import { readTemplate } from "./records.ts";
+import { readFurtherServices } from "./furtherServices.ts";
+import { appComposeOfRelease } from "./machine.ts";
 
 export async function main(args: readonly string[]): Promise<Result> {
-  const { release, record, output, values } = parseAppComposeOptions(args);
+  const options = parseAppComposeOptions(args);
+  const { output, values } = options;
   const problems = problemsIn(values);
   if (problems.length > 0) throw new UsageError(problems.join("; "));
-  const template = await readTemplate(record, release);
-  const file = new TextEncoder().encode(appComposeOf(template, values));
+  const further = options.with === undefined ? undefined : readFurtherServices(options.with);
+  const file = new TextEncoder().encode(await appComposeOfRelease(options, values, further));
   const before = await hashAt(output);
   await writeFile(output, file);
   for (const secret of secretsIn(values)) complain(`warning: ${secret}`);

@@ -3,7 +3,7 @@ import { readFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { commitAt } from "./commit.ts";
 import { composeHashOf, parseAppCompose } from "./composeHash.ts";
-import { isByDigest } from "./image.ts";
+import { digestOf, isByDigest } from "./image.ts";
 import { buildCommit } from "./make.ts";
 import { type Release, readReleases, requireRelease } from "./records.ts";
 
@@ -34,10 +34,21 @@ export async function checkRelease(request: CheckRequest): Promise<readonly Chec
     );
   }
   const built = await buildCommit({ repository, commit, baseImage: release.baseImage }, oci);
-  const { imageId } = release;
+  const { imageId, connect } = release;
   return [
-    { what: "image digest", expected: release.imageDigest, found: built.digest },
-    ...(imageId === null ? [] : [{ what: "image id", expected: imageId, found: built.imageId }]),
+    { what: "image digest", expected: release.imageDigest, found: built.node.digest },
+    ...(imageId === null
+      ? []
+      : [{ what: "image id", expected: imageId, found: built.node.imageId }]),
+    ...(connect === undefined
+      ? []
+      : [
+          {
+            what: "connect's digest",
+            expected: digestOf(connect.image),
+            found: built.connect?.digest ?? "none",
+          },
+        ]),
     ...(await checkFile(join(dirname(record), release.template), release)),
   ];
 }

@@ -1,4 +1,4 @@
-/** Builds the project's image so that another build of the same sources gives the same digest. */
+/** Builds the project's images so that another build of the same sources gives the same digest. */
 import { randomBytes } from "node:crypto";
 import { mkdir, mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -19,6 +19,15 @@ export type ImageSources = {
   readonly epochSeconds: number;
 };
 
+/** The targets of the Dockerfile that are released. */
+export type Target = "node" | "connect";
+
+/** `connect` is built after `node`, and takes the packages that this has just installed without cache. */
+const uncached: Readonly<Record<Target, readonly string[]>> = {
+  node: ["--no-cache"],
+  connect: ["--no-cache-filter", "connect-program,connect"],
+};
+
 const baseDefault = /^ARG NODE_IMAGE=(\S+)$/m;
 const byDigest = /@sha256:[0-9a-f]{64}$/;
 const digestsSchema = z.array(z.string()).nullable();
@@ -31,18 +40,19 @@ const digestsSchema = z.array(z.string()).nullable();
  */
 export async function buildImage(
   { context, baseImage, epochSeconds }: ImageSources,
+  target: Target,
   archive: string | null,
 ): Promise<ImageIdentity> {
   const tag = `dstack-cluster:release-${randomBytes(6).toString("hex")}`;
   const folder = await mkdtemp(join(tmpdir(), "image-"));
   try {
     await run("docker", [
-      ...["buildx", "build", "--no-cache", "--load", "--platform", platform],
+      ...["buildx", "build", ...uncached[target], "--load", "--platform", platform],
       // Attestations would be part of what is saved, and name the time of the build.
       ...["--provenance=false", "--sbom=false"],
       ...["--build-arg", `NODE_IMAGE=${baseImage}`],
       ...["--build-arg", `SOURCE_DATE_EPOCH=${epochSeconds}`],
-      ...["--target", "node"],
+      ...["--target", target],
       ...["--file", join(context, "compose/Dockerfile"), "--tag", tag, context],
     ]);
     return await identify(tag, folder, archive);
@@ -104,4 +114,9 @@ export async function pinnedBase(image: string): Promise<string> {
 
 export function isByDigest(image: string): boolean {
   return byDigest.test(image);
+}
+
+/** @param image `name@sha256:…` */
+export function digestOf(image: string): string {
+  return image.slice(image.indexOf("@") + 1);
 }

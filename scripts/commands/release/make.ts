@@ -7,11 +7,12 @@ import { makeFolder } from "../../../node/src/folder.ts";
 import { templateOf } from "./appCompose.ts";
 import { type Commit, commitAt, exportCommit, fileAt } from "./commit.ts";
 import { composeHashOf, openEndsOf } from "./composeHash.ts";
-import { baseImageIn, buildImage, isByDigest, pinnedBase, platform } from "./image.ts";
+import { baseImageIn, buildImage, digestOf, isByDigest, pinnedBase, platform } from "./image.ts";
+import type { ImageIdentity } from "./oci.ts";
 import { type Release, readReleases, withRelease, writeReleases } from "./records.ts";
 
 export type ImageSource =
-  | { readonly kind: "pushed"; readonly image: string }
+  | { readonly kind: "pushed"; readonly image: string; readonly connect?: string | undefined }
   | { readonly kind: "build"; readonly name: string; readonly oci: string | null };
 
 export type ReleaseRequest = {
@@ -27,7 +28,7 @@ export type ReleaseRequest = {
   readonly note: (text: string) => void;
 };
 
-type MadeImage = Pick<Release, "image" | "imageDigest" | "imageId">;
+type MadeImage = Pick<Release, "image" | "imageDigest" | "imageId" | "connect">;
 
 const packageSchema = z.object({ version: z.string() });
 
@@ -103,24 +104,43 @@ async function imageFrom(
   source: ImageSource,
 ): Promise<MadeImage> {
   if (source.kind === "pushed") {
-    const { image } = source;
-    return { image, imageDigest: image.slice(image.indexOf("@") + 1), imageId: null };
+    const { image, connect } = source;
+    const others = connect === undefined ? {} : { connect: { image: connect, imageId: null } };
+    return { image, imageDigest: digestOf(image), imageId: null, ...others };
   }
-  const { digest, imageId } = await buildCommit({ repository, commit, baseImage }, source.oci);
-  return { image: `${source.name}@${digest}`, imageDigest: digest, imageId };
+  const { node, connect } = await buildCommit({ repository, commit, baseImage }, source.oci);
+  const named = ({ digest, imageId }: ImageIdentity) => ({
+    image: `${source.name}@${digest}`,
+    imageId,
+  });
+  return {
+    ...named(node),
+    imageDigest: node.digest,
+    ...(connect === null ? {} : { connect: named(connect) }),
+  };
 }
 
-/** Builds from the commit's own files, so that nothing untracked or unsaved takes part. */
+/**
+ * Builds from the commit's own files, so that nothing untracked or unsaved takes part.
+ *
+ * @param oci the node's archive; that of `connect` goes beside it
+ * @returns `connect` is null for a commit that has no such image
+ */
 export async function buildCommit(
   from: { readonly repository: string; readonly commit: Commit; readonly baseImage: string },
   oci: string | null,
-) {
+): Promise<{ readonly node: ImageIdentity; readonly connect: ImageIdentity | null }> {
   const folder = await mkdtemp(join(tmpdir(), "release-"));
   const context = join(folder, "sources");
   try {
     await exportCommit(from.repository, from.commit, context);
     const { baseImage, commit } = from;
-    return await buildImage({ context, baseImage, epochSeconds: commit.epochSeconds }, oci);
+    const sources = { context, baseImage, epochSeconds: commit.epochSeconds };
+    const node = await buildImage(sources, "node", oci);
+    const dockerfile = await fileAt(from.repository, commit, "compose/Dockerfile");
+    if (!/ AS connect$/m.test(dockerfile)) return { node, connect: null };
+    const archive = oci?.replace(/(\.tar)?$/, "-connect$1") ?? null;
+    return { node, connect: await buildImage(sources, "connect", archive) };
   } finally {
     await rm(folder, { recursive: true, force: true });
   }

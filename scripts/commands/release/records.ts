@@ -24,6 +24,8 @@ const releaseSchema = z.strictObject({
   imageDigest: sha256,
   /** Digest of the image's configuration; `null` if the release did not build the image itself. */
   imageId: sha256.nullable(),
+  /** The image of `connect`, for services beside the node; absent if the release has none. */
+  connect: z.strictObject({ image: z.string(), imageId: sha256.nullable() }).optional(),
   /** The template of a cluster's app-compose.json, relative to this file. */
   template: z.string(),
   /** SHA-256 of the template's bytes, without 0x. */
@@ -93,12 +95,20 @@ export function withRelease(
   const before = releases.find(({ version }) => version === release.version);
   if (before === undefined) return [...releases, release];
   const fields = Object.keys(release) as (keyof Release)[];
-  const differing = fields.filter((field) => before[field] !== release[field]);
+  const differing = fields.filter(
+    (field) => fieldText(before, field) !== fieldText(release, field),
+  );
   if (differing.length === 0) return null;
-  const each = differing.map((field) => `${field} ${before[field]}, now ${release[field]}`);
+  const each = differing.map(
+    (field) => `${field} ${fieldText(before, field)}, now ${fieldText(release, field)}`,
+  );
   throw new RecordError(
     `release ${release.version} is recorded otherwise: ${each.join("; ")}; expected a new version`,
   );
+}
+
+function fieldText(release: Release, field: keyof Release): string {
+  return field === "connect" ? (release.connect?.image ?? "none") : String(release[field]);
 }
 
 /** Replaces the file in one step, so that nobody sees half of it. */

@@ -5,6 +5,7 @@ import { newCommand } from "../../lib/command.ts";
 export type ReleaseOptions = {
   readonly version?: string;
   readonly image?: string;
+  readonly connectImage?: string;
   readonly build?: string;
   readonly check?: string;
   readonly commit: string;
@@ -26,7 +27,7 @@ export function command(): Command {
   return newCommand({
     name: "release",
     description:
-      "Records a release: its commit, its image's digest, and the template of app-compose.json.",
+      "Records a release: its commit, the digests of its images, node and connect, and the template of app-compose.json.",
     notes:
       "A build takes the commit, without uncommitted files. A recorded version never changes.\n" +
       "--check needs git, tar and Docker with buildx. It builds without cache, and compares the image's\n" +
@@ -44,16 +45,26 @@ export function command(): Command {
     .option("--version <version>", "the release's version, as in package.json", semanticVersion)
     .option("--build <name>", "builds the image, to be pushed under this name", imageName)
     .option("--image <name@digest>", "takes an image that was pushed already", imageByDigest)
+    .option(
+      "--connect-image <name@digest>",
+      "with --image: the pushed image of connect",
+      imageByDigest,
+    )
     .option("--check <version>", "builds a recorded release again and compares", semanticVersion)
     .option("--commit <revision>", "what is released", "HEAD")
     .option("--base <image>", "the base image (default: the Dockerfile's, by digest)")
-    .option("--oci <file>", "writes the image that is built as an OCI archive, to be pushed")
+    .option(
+      "--oci <file>",
+      "writes OCI archives to be pushed: image.tar also gives image-connect.tar",
+    )
     .option("--record <file>", "the file that lists the releases", "compose/releases.json");
 }
 
 function problemOf(options: ReleaseOptions, commitGiven: boolean): string | null {
   const { version, image, build, check, base, oci } = options;
   const made = [version, image, build, base].some((option) => option !== undefined) || commitGiven;
+  if (options.connectImage !== undefined && image === undefined)
+    return "--connect-image goes with --image; --build makes both";
   if (check !== undefined) {
     return made ? "--check takes all of the record: expected --oci and --record besides" : null;
   }

@@ -1,0 +1,188 @@
+/**
+ * Reads a compose file with services that are to run beside the node in every member's CVM.
+ *
+ * They become part of the measured text, so nothing of them may come from outside it: no variable, no file of this
+ * machine, no image by its tag. What a CVM would refuse only at its boot is refused here.
+ */
+import { parseDocument, type ScalarTag } from "yaml";
+import { z } from "zod";
+import { readText } from "../../../node/src/textFile.ts";
+import { UsageError } from "../../lib/command.ts";
+import { reasonOf } from "../../lib/failure.ts";
+import { isByDigest } from "./image.ts";
+
+const sharedPort = z
+  .int()
+  .min(1)
+  .max(65_535)
+  .refine((port) => port !== 8_080 && port !== 8_181, "the node listens there; expected another");
+const mount = z.union([
+  z.string(),
+  z.looseObject({ type: z.string(), source: z.string().optional() }),
+]);
+const serviceSchema = z.looseObject({
+  image: z.string("expected name@sha256:…; a CVM builds nothing"),
+  environment: z.union([z.array(z.string()), z.record(z.string(), z.unknown())]).optional(),
+  depends_on: z.union([z.array(z.string()), z.record(z.string(), z.unknown())]).optional(),
+  volumes: z.array(mount).optional(),
+  ports: z.array(z.unknown()).optional(),
+  /** Every member reaches them at NAMESLOT.cluster. */
+  "x-shared-ports": z.array(sharedPort).optional(),
+});
+
+export const furtherServicesSchema = z.strictObject({
+  services: z.record(z.string(), serviceSchema, "expected services by their names"),
+  volumes: z.record(z.string(), z.unknown()).optional(),
+  configs: z
+    .record(z.string(), z.strictObject({ content: z.string("expected the text itself") }))
+    .optional(),
+});
+
+export type FurtherServices = z.infer<typeof furtherServicesSchema>;
+export type FurtherService = z.infer<typeof serviceSchema>;
+
+/** Stands for the release's image of `connect`. */
+export const connectImage = /^\$\{CONNECT_IMAGE(?::?[-?][^}]*)?\}$/;
+/** The service that holds the network, and the volume in which the node names its member. */
+export const machineService = "machine";
+export const memberVolume = "member";
+
+const ownServices = ["node", machineService];
+const ownVolumes = ["data", "keys"];
+
+const sharedNetwork = "all services share the machine's network; expected none";
+const unmeasured = "the compose hash would not cover it; expected the values themselves";
+const refusedFields: Readonly<Record<string, string>> = {
+  build: "a CVM builds nothing; expected only an image",
+  env_file: unmeasured,
+  extends: unmeasured,
+  secrets: "the file is public; expected passwords from `connect --own --secret`",
+  profiles: "a CVM would never start it; expected none",
+  volumes_from: "expected volumes by their names",
+  dns: sharedNetwork,
+  dns_opt: sharedNetwork,
+  dns_search: sharedNetwork,
+  expose: `${sharedNetwork}, or x-shared-ports`,
+  extra_hosts: sharedNetwork,
+  hostname: sharedNetwork,
+  links: sharedNetwork,
+  mac_address: sharedNetwork,
+  network_mode: sharedNetwork,
+  networks: sharedNetwork,
+};
+
+/** Compose reads a file's mode, such as 0440, in this way, which YAML 1.2 has given up. */
+const octal: ScalarTag = {
+  tag: "tag:yaml.org,2002:int",
+  default: true,
+  test: /^0[0-7]+$/,
+  resolve: (text) => Number.parseInt(text, 8),
+};
+
+/** @throws UsageError with every problem */
+export function readFurtherServices(file: string): FurtherServices {
+  const refuse = (problems: readonly string[]) =>
+    new UsageError(problems.map((problem) => `${file}: ${problem}`).join("\nerror: "));
+  let content: unknown;
+  try {
+    content = contentOf(readText(file));
+  } catch (error) {
+    throw refuse([reasonOf(error)]);
+  }
+  const read = furtherServicesSchema.safeParse(content);
+  if (!read.success) {
+    throw refuse(
+      read.error.issues.map(({ path, message }) =>
+        [path.join("."), message].filter(Boolean).join(": "),
+      ),
+    );
+  }
+  const problems = problemsIn(read.data);
+  if (problems.length > 0) throw refuse(problems);
+  return read.data;
+}
+
+/** The file with its anchors filled in, and without the fields that only name it or hold anchors. */
+function contentOf(text: string): unknown {
+  const document = parseDocument(text, { merge: true, customTags: (tags) => [octal, ...tags] });
+  const [problem] = [...document.errors, ...document.warnings];
+  if (problem !== undefined) throw new Error(problem.message.replace(/:\n.*/s, ""));
+  const whole = z.record(z.string(), z.unknown()).safeParse(document.toJS());
+  if (!whole.success) throw new Error("expected a compose file, with services");
+  const fields = Object.entries(whole.data);
+  return Object.fromEntries(fields.filter(([name]) => !/^(?:x-.*|name|version)$/.test(name)));
+}
+
+function problemsIn(file: FurtherServices): readonly string[] {
+  const { services, volumes = {}, configs = {} } = file;
+  const taken = (kind: string, own: readonly string[], given: object) =>
+    own
+      .filter((name) => name in given)
+      .map((name) => `${kind}.${name}: the node has it; expected another name`);
+  return [
+    ...(Object.keys(services).length === 0 ? ["services: expected at least one"] : []),
+    ...taken("services", ownServices, services),
+    ...taken("volumes", ownVolumes, volumes),
+    ...Object.entries(services).flatMap(([name, service]) =>
+      problemsOf(service, file).map((problem) => `services.${name}.${problem}`),
+    ),
+    ...valueProblemsIn(volumes, "volumes"),
+    ...valueProblemsIn(configs, "configs"),
+  ];
+}
+
+function problemsOf(
+  { image, ...service }: FurtherService,
+  file: FurtherServices,
+): readonly string[] {
+  const { environment = [], depends_on: needed = [], volumes = [] } = service;
+  const isFixed = connectImage.test(image) || (isByDigest(image) && !image.includes("$"));
+  const unset = Array.isArray(environment)
+    ? environment.filter((entry) => !entry.includes("="))
+    : Object.keys(environment).filter((name) => environment[name] === null);
+  const strangers = (Array.isArray(needed) ? needed : Object.keys(needed)).filter(
+    (name) => !ownServices.includes(name) && !(name in file.services),
+  );
+  return [
+    ...(isFixed ? [] : [`image: ${image} may change; expected name@sha256:…, as a push prints it`]),
+    ...Object.entries(refusedFields).flatMap(([field, why]) =>
+      field in service ? [`${field}: ${why}`] : [],
+    ),
+    ...unset.map((name) => `environment.${name}: the host would choose it; expected a value`),
+    ...strangers.map((name) => `depends_on: there is no service ${name}`),
+    ...volumes.flatMap((each) => mountProblemsOf(each, file)),
+    ...Object.entries(service).flatMap(([field, value]) => valueProblemsIn(value, field)),
+  ];
+}
+
+function mountProblemsOf(
+  given: z.infer<typeof mount>,
+  { volumes = {} }: FurtherServices,
+): readonly string[] {
+  const source = typeof given === "string" ? /^([^:]+):/.exec(given)?.[1] : given.source;
+  if (
+    source === undefined ||
+    source.startsWith("/") ||
+    source === memberVolume ||
+    source in volumes
+  )
+    return [];
+  return /^[.~]/.test(source)
+    ? [`volumes: ${source} is not in a CVM; expected it in the image, or in configs`]
+    : [`volumes: ${source} is unknown; expected it among the file's volumes`];
+}
+
+function valueProblemsIn(value: unknown, place: string): readonly string[] {
+  if (typeof value === "object" && value !== null) {
+    return Object.entries(value).flatMap(([name, part]) =>
+      valueProblemsIn(part, `${place}.${name}`),
+    );
+  }
+  if (typeof value === "number" && !(Math.abs(value) <= Number.MAX_SAFE_INTEGER)) {
+    return [`${place}: this number would be rounded; expected it in quotes`];
+  }
+  const hasVariable = typeof value === "string" && value.replaceAll("$$", "").includes("$");
+  return hasVariable
+    ? [`${place}: the host would fill in its variable; expected the value itself, and $$ for a $`]
+    : [];
+}

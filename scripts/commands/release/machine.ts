@@ -1,0 +1,122 @@
+/**
+ * Joins the node's compose file and further services into that of one machine.
+ *
+ * All of them share one network namespace, because shared ports and `connect` listen on the loopback alone. A service
+ * that only sleeps holds it: the others would lose their network if its holder restarted.
+ *
+ * The result is written as JSON, which is YAML too. So its bytes, and the compose hash, depend on no library's style.
+ */
+import { parse } from "yaml";
+import { z } from "zod";
+import { UsageError } from "../../lib/command.ts";
+import { appComposeOf, type ClusterValues, problemsIn, withComposeFile } from "./appCompose.ts";
+import {
+  connectImage,
+  type FurtherServices,
+  machineService,
+  memberVolume,
+} from "./furtherServices.ts";
+import { type Release, readReleases, readTemplate, requireRelease } from "./records.ts";
+
+const nodeFileSchema = z.object({
+  services: z.object({
+    node: z.looseObject({
+      image: z.string(),
+      ports: z.array(z.string()),
+      volumes: z.array(z.string()),
+    }),
+  }),
+  volumes: z.record(z.string(), z.unknown()),
+});
+
+const memberFolder = "/run/member";
+const onMachine = { network_mode: `service:${machineService}` };
+
+/**
+ * The app-compose.json of a cluster.
+ *
+ * @param record the file of the releases
+ * @param values without problems
+ * @param further undefined: the node runs alone
+ * @throws RecordError, UsageError
+ */
+export async function appComposeOfRelease(
+  { record, release }: { readonly record: string; readonly release: string },
+  values: ClusterValues,
+  further: FurtherServices | undefined,
+): Promise<string> {
+  const template = await readTemplate(record, release);
+  if (further === undefined) return appComposeOf(template, values);
+  const recorded = requireRelease(await readReleases(record), release);
+  const all = valuesWith(values, further);
+  const { SHARED_PORTS: sharedPorts = "" } = all;
+  return withComposeFile(appComposeOf(template, all), (nodeFile) =>
+    machineOf(nodeFile, withImages(further, recorded), sharedPorts),
+  );
+}
+
+/** Adds the services' shared ports. @throws UsageError */
+function valuesWith(values: ClusterValues, { services }: FurtherServices): ClusterValues {
+  const { DOCKER_SOCKET: socket = "", SHARED_PORTS: given = "" } = values;
+  if (socket !== "") {
+    throw new UsageError(
+      "DOCKER_SOCKET: a node that shares its network cannot run deployments; expected it empty, or no --with",
+    );
+  }
+  const ports = Object.entries(services).flatMap(([name, service]) =>
+    (service["x-shared-ports"] ?? []).map((port) => `${name}:${port}`),
+  );
+  const SHARED_PORTS = [...new Set([...given.split(",").filter(Boolean), ...ports])].join();
+  if (SHARED_PORTS === "") return values;
+  const all = { ...values, SHARED_PORTS, SHARED_PORTS_FILE: `${memberFolder}/member.env` };
+  const problems = problemsIn(all);
+  if (problems.length > 0) throw new UsageError(`with x-shared-ports, ${problems.join("; ")}`);
+  return all;
+}
+
+/** @throws UsageError if the release has no image of `connect`, and a service needs it */
+function withImages(further: FurtherServices, { version, connect }: Release): FurtherServices {
+  const services = Object.entries(further.services).map(([name, service]) => {
+    if (!connectImage.test(service.image)) return [name, service];
+    if (connect !== undefined) return [name, { ...service, image: connect.image }];
+    throw new UsageError(
+      `services.${name}.image: release ${version} has no image of connect; expected one made with --build or --connect-image`,
+    );
+  });
+  return { ...further, services: Object.fromEntries(services) };
+}
+
+function machineOf(nodeFile: string, further: FurtherServices, sharedPorts: string): string {
+  const own = nodeFileSchema.parse(parse(nodeFile));
+  const { ports, ...node } = own.services.node;
+  const others = Object.entries(further.services);
+  const published = [...ports, ...others.flatMap(([, service]) => service.ports ?? [])];
+  const services = {
+    [machineService]: holderOf(node.image, published, sharedPorts),
+    node: { ...node, ...onMachine, volumes: [...node.volumes, `${memberVolume}:${memberFolder}`] },
+    ...Object.fromEntries(
+      others.map(([name, { ports: _, ...service }]) => [name, { ...service, ...onMachine }]),
+    ),
+  };
+  const volumes = { ...own.volumes, [memberVolume]: null, ...further.volumes };
+  return `${JSON.stringify({ services, volumes, configs: further.configs }, null, 2)}\n`;
+}
+
+/** It writes the names of all possible slots: a missing one would be asked of the host's DNS. */
+function holderOf(image: string, ports: readonly unknown[], sharedPorts: string) {
+  const names = new Set(
+    sharedPorts.split(",").flatMap((entry) => /^[^:]+/.exec(entry.trim()) ?? []),
+  );
+  const hosts = [...names].map((name) => `${name}$$slot.cluster`).join(" ");
+  const naming = `for slot in $$(seq 0 255); do echo "127.77.0.$$slot ${hosts}"; done >>/etc/hosts; `;
+  return {
+    image,
+    command: ["sh", "-c", `${names.size === 0 ? "" : naming}exec sleep infinity`],
+    init: true,
+    user: "0:0",
+    cap_drop: ["ALL"],
+    security_opt: ["no-new-privileges:true"],
+    ports,
+    restart: "always",
+  };
+}

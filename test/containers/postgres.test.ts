@@ -1,0 +1,96 @@
+/** compose/postgres.yaml: three machines, each with node, `connect` and database, and one of them lost under load. */
+import { setTimeout as pause } from "node:timers/promises";
+import pg from "pg";
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { openProject, type Project } from "./project.ts";
+
+const machines = [1, 2, 3] as const;
+const patience = { timeout: 180_000, interval: 250 };
+let project: Project;
+let password: string;
+
+beforeAll(async () => {
+  project = await openProject("compose/postgres.yaml");
+  await project.compose("up", "--build", "--wait");
+  password = await inDatabase(1, "cat", "/run/secrets/postgres");
+});
+
+afterAll(() => project.remove());
+
+test("the databases follow the primary through their nodes, and listen nowhere else", async () => {
+  const standbys = "select client_addr from pg_stat_replication where state = 'streaming'";
+  await expect.poll(() => column(1, standbys), patience).toEqual(["127.0.0.1", "127.0.0.1"]);
+  for (const machine of machines) {
+    expect(await column(machine, "show listen_addresses")).toEqual(["127.0.0.1"]);
+  }
+  expect(await inDatabase(2, "client", "psql", "-Atc", "select pg_is_in_recovery()")).toBe("f");
+});
+
+test("the primary's machine is killed under load, and no acknowledged row is missing", async () => {
+  await column(1, "create table orders (n int primary key)");
+  const lost = await primaryMachine();
+  expect(machines).toContain(lost);
+  const [survivor = 0, other = 0] = machines.filter((machine) => machine !== lost);
+  const acknowledged: number[] = [];
+  let next = 0;
+  let isLoaded = true;
+  const load = [lost, survivor, other].map(async (machine) => {
+    while (isLoaded) {
+      const n = next++;
+      await column(machine, `insert into orders values (${n})`).then(
+        () => acknowledged.push(n),
+        () => pause(250),
+      );
+    }
+  });
+  try {
+    await expect.poll(() => acknowledged.length, patience).toBeGreaterThan(30);
+    const parts = ["machine", "node", "connect", "database", "primary"];
+    await project.compose("kill", ...parts.map((part) => `${part}${lost}`));
+    const firstAfter = next;
+    await expect
+      .poll(() => acknowledged.filter((n) => n >= firstAfter).length, patience)
+      .toBeGreaterThan(10);
+  } finally {
+    isLoaded = false;
+    await Promise.all(load);
+  }
+  const stored = await column(survivor, "select n from orders");
+  expect(acknowledged.filter((n) => !stored.includes(n))).toEqual([]);
+
+  // The former primary comes back as a standby, with the rows that it missed.
+  await project.compose("up", "--wait");
+  const local = "PGPASSWORD=$(cat /run/secrets/postgres) psql -h 127.0.0.1 -Atc";
+  const count = `${local} 'select pg_is_in_recovery(), count(*) from orders'`;
+  await expect.poll(() => inDatabase(lost, "sh", "-c", count), patience).toBe(`t|${stored.length}`);
+});
+
+async function inDatabase(machine: number, ...command: readonly string[]): Promise<string> {
+  return (await project.compose("exec", "-T", `database${machine}`, ...command)).trim();
+}
+
+/** The first column of the answer, asked from here at the machine's published port. */
+async function column(machine: number, text: string): Promise<readonly unknown[]> {
+  const port = project.databasePorts[machine - 1];
+  const client = new pg.Client({
+    host: "127.0.0.1",
+    port,
+    user: "postgres",
+    password,
+    connectionTimeoutMillis: 20_000,
+    query_timeout: 20_000,
+  });
+  // The query fails too.
+  client.on("error", () => undefined);
+  try {
+    await client.connect();
+    return (await client.query({ text, rowMode: "array" })).rows.map(([value]) => value);
+  } finally {
+    await client.end();
+  }
+}
+
+async function primaryMachine(): Promise<number> {
+  const list = await inDatabase(1, "patronictl", "list", "--format", "tsv");
+  return Number(/\tmachine(\d)\t[^\t]*\tLeader\t/.exec(list)?.[1]);
+}
