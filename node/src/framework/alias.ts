@@ -21,11 +21,13 @@ export type Meaning = {
   /** Values for fields that the client leaves out. */
   readonly defaults?: Fields;
   /** Converts the values of fields that the clients count in another unit, by the clients' names. */
-  readonly values?: Readonly<Record<string, (given: unknown) => unknown>>;
+  readonly values?: Readonly<
+    Record<string, { readonly unit: string; convert(given: unknown): unknown }>
+  >;
   /** For a query: turns its answer into the one that the clients expect. */
   readonly answer?: (own: never) => unknown;
-  /** The meaning instead of this one if the body lacks that field. */
-  readonly lacking?: readonly [field: string, Meaning];
+  /** The meaning instead of this one if the request has none of these fields. */
+  readonly lacking?: readonly [fields: readonly string[], Meaning];
 };
 /** The body's field `by` selects the call. The call itself does not get that field. */
 export type Choice = {
@@ -40,16 +42,20 @@ export type Alias = { readonly route: string } & (Meaning | Choice);
 
 /** @throws Refusal if the field `by` selects no call */
 export function meaningOf(alias: Alias, given: unknown): Meaning {
-  if ("to" in alias) return alias;
+  if ("to" in alias) return chosenBy(alias, given);
   const choice = isFields(given) ? given[alias.by] : undefined;
   if (choice === undefined && alias.otherwise !== undefined) return alias.otherwise;
   // A plain object would also find `constructor` and the like.
   const meaning = new Map<unknown, Meaning>(Object.entries(alias.each)).get(choice);
-  const [field, other] = meaning?.lacking ?? [];
-  if (other !== undefined && !Object.hasOwn(given as Fields, field ?? "")) return other;
-  if (meaning !== undefined) return meaning;
+  if (meaning !== undefined) return chosenBy(meaning, given);
   const detail = `${alias.by}: expected ${Object.keys(alias.each).join(", ")}; got ${quoted(choice)}`;
   return refuse(409, `${alias.by}.unreachable`, { detail });
+}
+
+function chosenBy(meaning: Meaning, given: unknown): Meaning {
+  if (meaning.lacking === undefined) return meaning;
+  const [fields, other] = meaning.lacking;
+  return isFields(given) && fields.some((name) => Object.hasOwn(given, name)) ? meaning : other;
 }
 
 /**
@@ -66,7 +72,7 @@ export function translated(alias: Alias, schema: z.ZodType | undefined, given: u
   const known = new Map([...expected.known, ...others.map(inSnakeCase), ...others]);
   const without = "to" in alias ? undefined : alias.by;
   const own = inOwnNames({ ...expected, known }, given ?? {}, without) as Fields;
-  const converted = Object.entries(values).flatMap(([name, convert]) => {
+  const converted = Object.entries(values).flatMap(([name, { convert }]) => {
     const value = given?.[name] ?? given?.[snakeCase(name)];
     return value === undefined ? [] : [[names[name] ?? name, convert(value)] as const];
   });

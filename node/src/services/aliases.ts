@@ -19,14 +19,14 @@ const resume: Meaning = { to: change, defaults: { paused: false } };
 
 /** The call that changes a job's status, by the requested status. Only a worker has a fence; a creator resumes. */
 const transitions: Choice["each"] = {
-  open: { to: "POST /api/v1/jobs/:id/release", lacking: ["fence", resume] },
-  pending: { to: "POST /api/v1/jobs/:id/release", lacking: ["fence", resume] },
+  open: { to: "POST /api/v1/jobs/:id/release", lacking: [["fence"], resume] },
+  pending: { to: "POST /api/v1/jobs/:id/release", lacking: [["fence"], resume] },
   assigned: { to: "POST /api/v1/jobs/:id/assign" },
   preparing: { to: "POST /api/v1/jobs/:id/claim" },
   running: {
     to: "POST /api/v1/jobs/:id/heartbeat",
     defaults: { state: "running" },
-    lacking: ["fence", resume],
+    lacking: [["fence"], resume],
   },
   paused: { to: change, defaults: { paused: true } },
   completed: { to: "POST /api/v1/jobs/:id/complete" },
@@ -42,7 +42,7 @@ const transitions: Choice["each"] = {
 const providers: Meaning = {
   to: "GET /api/v1/workers",
   names: { ...paged, minVram: "minVramMb" },
-  values: { minVram: vramInMb },
+  values: { minVram: { unit: "in GB below 512, else in MB", convert: vramInMb } },
   defaults: { onlineOnly: true },
   answer: (workers: readonly never[]) => workers.map(asProvider),
 };
@@ -63,8 +63,9 @@ export const aliases: readonly Alias[] = [
   { route: "GET /api/reputation/:address", to: "GET /api/v1/workers/:address" },
   {
     route: "GET /api/reputation/:address/jobs",
-    to: "GET /api/v1/workers/:address",
-    answer: completedJobs,
+    // Earlier releases listed the jobs here, and a program that asks for a page still gets it.
+    to: "GET /api/v1/workers/:address/jobs",
+    lacking: [["skip", "limit"], { to: "GET /api/v1/workers/:address", answer: completedJobs }],
   },
   {
     route: "GET /api/scheduler/stats",

@@ -2,6 +2,7 @@
 import { expect } from "vitest";
 import { createClient } from "../../../node/client/index.ts";
 import type { counter } from "../../../node/src/services/counter/index.ts";
+import { main as deployment } from "../../../scripts/commands/deployment/main.ts";
 import { membershipReader } from "../../../scripts/testbed/chain/membership.ts";
 import { elsewhere, leftOut, type Row, row } from "./row.ts";
 import {
@@ -75,7 +76,19 @@ export const canteen: readonly Row[] = [
     },
     elsewhere("test/node/config/otherNames.test.ts", "options win over variables"),
   ),
-  row("C8", "one command lists members, containers and room"),
+  row(
+    "C8",
+    "one command lists members, containers and room",
+    async () => {
+      const { document } = await deployment(["members", "--data-dir", cluster.layout.dataDir]);
+      const members = (await pluck("/members", "wallet")).map((member) => ({
+        member,
+        containers: [],
+      }));
+      expect(document).toMatchObject({ members });
+    },
+    elsewhere(replicas, "a Compose service keeps its volume"),
+  ),
   row(
     "C9",
     "a deployment becomes containers, which follow it",
@@ -107,10 +120,14 @@ export const canteen: readonly Row[] = [
     },
     elsewhere(replicas, "three replicas of an image that was built"),
   ),
-  row("C15", "/deploy deploys by hand", async () => {
+  row("C15", "/deploy and /undeploy act by hand", async () => {
     await call("POST /deploy", { image: "nginx:latest", resources: { memory_mb: 96 } });
     await shows("/api/v1/deployments/nginx", { spec: { resources: { memoryMb: 96 } } });
-    await call("DELETE /api/v1/deployments/nginx");
+    await shows("/api/v1/deployments/nginx", {
+      waiting: expect.stringContaining("no container engine"),
+    });
+    await call("POST /undeploy", { image: "nginx:latest" });
+    await shows("/api/v1/deployments/nginx", { status: 404 });
   }),
   row(
     "C16",

@@ -168,6 +168,7 @@ export const lamda: readonly Row[] = [
     const { reputation } = await read(`/api/reputation/${address}`);
     expect(reputation).toBeGreaterThan(500);
     expect(await read(`/api/reputation/${address}/jobs`)).toEqual({ address, count: 1 });
+    expect(await read(`/api/reputation/${address}/jobs?limit=5`)).toHaveLength(2);
   }),
   row("L18", "registration, funding and payment follow one another on the chain", async () => {
     const { id, address } = await paidJob();

@@ -36,13 +36,19 @@ const reshaped = {
 };
 
 function takenFor(route: string, meaning: Meaning, own: Taken): Taken {
-  const { to, names = {}, defaults = {} } = meaning;
+  const { to, names = {}, defaults = {}, values = {} } = meaning;
   const taken = meaning.answer === undefined ? own : { ...own, answers: reshaped };
   const theirs = new Map(Object.entries(names).map(([name, own]) => [own, name]));
   const named = (own: string) => theirs.get(own) ?? own;
   const parameters = taken.parameters
     .filter(({ name }) => !route.includes(`:${name}`))
-    .map((one) => ({ ...one, name: named(one.name) }));
+    .flatMap((one) => {
+      const name = named(one.name);
+      // In another unit it is another parameter.
+      const description = values[name]?.unit;
+      if (description === undefined) return [{ ...one, name }];
+      return [one, { ...one, name, schema: { type: "number", description } }];
+    });
   const inPath = [...to.matchAll(/:(\w+)/g)].map(([, name = ""]) => name);
   const missing = inPath
     .filter((name) => !route.includes(`:${name}`))

@@ -53,16 +53,18 @@ async function answerAlias(
   context: Context<Bindings>,
 ): Promise<Answer | Response> {
   const { req, env } = context;
-  const body =
-    req.method === "GET" || req.method === "HEAD" ? "" : await readBody(req.raw, commandBytesMax);
+  const isRead = req.method === "GET" || req.method === "HEAD";
+  const body = isRead ? "" : await readBody(req.raw, commandBytesMax);
   const given = await fieldsIn(body);
-  const { to, answer: reshape } = meaningOf(alias, given);
+  const { to, answer: reshape } = meaningOf(alias, isRead ? req.query() : given);
   if (partsOf(to).method === "GET" && Buffer.byteLength(body) > queryBytesMax) {
     throw tooLarge(queryBytesMax);
   }
   const declared = calls.get(to);
   if (declared?.call.kind !== "command") {
-    const own = await answer(meant(alias, { to, declared, given }, context), env);
+    // An answer that is reshaped has another length.
+    const isHead = req.method === "HEAD" && reshape === undefined;
+    const own = await answer(meant(alias, { to, declared, given, isHead }, context), env);
     if (reshape === undefined || own.status !== 200) return own;
     return clientWork.runSteps(answerSteps(reshape((await own.json()) as never)));
   }
@@ -81,9 +83,10 @@ type Meant = {
   /** undefined for one of the node's own routes. */
   readonly declared: Declared | undefined;
   readonly given: Fields;
+  readonly isHead: boolean;
 };
 
-function meant(alias: Alias, { to, declared, given }: Meant, { req }: Context): Request {
+function meant(alias: Alias, { to, declared, given, isHead }: Meant, { req }: Context): Request {
   const url = new URL(req.url);
   const { method, path } = partsOf(to);
   const headers = new Headers(req.raw.headers);
@@ -105,8 +108,6 @@ function meant(alias: Alias, { to, declared, given }: Meant, { req }: Context): 
     const texts = entries.map(([name, value]): [string, string] => [name, textOf(value)]);
     url.search = new URLSearchParams(texts).toString();
     headers.delete("content-type");
-    // An answer that is reshaped has another length.
-    const isHead = req.method === "HEAD" && meaningOf(alias, given).answer === undefined;
     return new Request(url, { method: isHead ? "HEAD" : "GET", headers });
   }
   headers.set("content-type", "application/json");

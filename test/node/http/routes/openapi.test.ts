@@ -93,7 +93,7 @@ test("another name's entry has what its call takes, as that name's clients say i
   expect(asked).toMatchObject({
     properties: { minVram: { description: expect.stringContaining("MB") }, offset: {} },
   });
-  expect(asked).not.toHaveProperty("properties.minVramMb");
+  expect(asked).not.toHaveProperty("properties.skip");
   expect(bodyOf("/api/idle-compute/devices", "post")).toMatchObject({
     properties: { whenIdle: { default: true } },
     required: expect.arrayContaining(["by"]),
