@@ -146,7 +146,9 @@ export const paidJob = once(async () => {
 /** Sends transactions as the account that owns the development chain's contracts and tokens. */
 export async function transact(...transactions: readonly object[]): Promise<void> {
   for (const transaction of transactions) {
-    const hash = await chain().call("eth_sendTransaction", [{ from: developer, ...transaction }]);
+    // An estimate may be too low a second later, when votes need a checkpoint more.
+    const sent = { from: developer, gas: Hex.fromNumber(1_000_000), ...transaction };
+    const hash = await chain().call("eth_sendTransaction", [sent]);
     expect(await receiptOf(chain(), hash as Hex.Hex, 60_000)).toMatchObject({ status: "success" });
   }
 }
