@@ -290,6 +290,30 @@ test.each<[string, readonly Buffer[], number]>([
     [settled, frame(types.settings, 0, 0, Buffer.alloc(5))],
     codes.frameSize,
   ],
+  [
+    "settings that are acknowledged with more",
+    [settled, frame(types.settings, flags.ack, 0, Buffer.alloc(6))],
+    codes.frameSize,
+  ],
+  [
+    "pushing that is neither on nor off",
+    [frame(types.settings, 0, 0, Buffer.of(0, 2, 0, 0, 0, 2))],
+    codes.protocol,
+  ],
+  [
+    "frames below the least size",
+    [frame(types.settings, 0, 0, Buffer.of(0, 5, 0, 0, 0, 9))],
+    codes.protocol,
+  ],
+  ["a call with a lower id than the last", [settled, begin(5), begin(3)], codes.protocol],
+  [
+    "a priority of no call",
+    [settled, frame(types.priority, 0, 0, Buffer.alloc(5))],
+    codes.protocol,
+  ],
+  ["a priority of another length", [settled, frame(types.priority, 0, 1)], codes.frameSize],
+  ["a farewell of a call", [settled, frameOf(types.goAway, 1, 0, 0)], codes.protocol],
+  ["a farewell that is cut off", [settled, frameOf(types.goAway, 0, 0)], codes.frameSize],
   ["a promise", [settled, frame(types.pushPromise, 4, 1, request)], codes.protocol],
   [
     "calls that are taken back, one after another",
