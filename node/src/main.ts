@@ -17,6 +17,7 @@ async function main(): Promise<void> {
   const { readConfig } = await import("./config/config.ts");
   const { createLogger } = await import("./telemetry/logger.ts");
   const { createMetrics } = await import("./telemetry/metrics.ts");
+  const { collectAtFirstRest, loadOfProcess } = await import("./telemetry/firstCollection.ts");
   const { describe } = await import("./errors.ts");
   const { serviceAtWork } = await import("./runtime/hosting/serviceHost.ts");
   const { readFiles } = await import("./files.ts");
@@ -50,6 +51,7 @@ async function main(): Promise<void> {
   const { files } = found;
   const services = await loadServices(config.services, config, config.servicesOff);
   const node = await startNode({ config, files, services, version, log, metrics, onHalt: end });
+  collectAtFirstRest(() => loadOfProcess(metrics.loopDelayMs()));
   let stopping = false;
   stop = (signal) => {
     if (stopping) return;

@@ -8,6 +8,7 @@ const aliases: Readonly<Record<string, string>> = {
   BLOCKCHAIN_PROVIDER: "RPC_URLS",
   BSC_RPC_URL: "RPC_URLS",
   P2P_PORT: "PEER_PORT",
+  MEMORY_MB: "CAPACITY_MEMORY_MB",
   API_HOST: "HTTP_HOST",
   API_PORT: "HTTP_PORT",
   WEB_PORT: "HTTP_PORT",
@@ -65,6 +66,7 @@ export function withOwnNames(
 }
 
 const options: Readonly<Record<string, string>> = {
+  "--memory": "CAPACITY_MEMORY_MB",
   "--port": "PEER_PORT",
   "--web-port": "HTTP_PORT",
 };

@@ -20,7 +20,10 @@ test.each([
     { RPC_URLS: "", BLOCKCHAIN_PROVIDER: "http://localhost:8545" },
     { rpcUrls: ["http://localhost:8545"] },
   ],
-  [{ P2P_PORT: "5000" }, { peerPort: 5_000 }],
+  [
+    { P2P_PORT: "5000", MEMORY_MB: "2000" },
+    { peerPort: 5_000, capacityMemoryMb: 2_000 },
+  ],
   [
     { API_HOST: "127.0.0.1", API_PORT: "8000" },
     { httpHost: "127.0.0.1", httpPort: 8_000 },
@@ -44,9 +47,9 @@ test.each(otherNames)("%s gets one warning, which does not repeat its value", (n
 });
 
 test("options win over variables, and are checked like them", () => {
-  const args = ["--port", "5001", "--web-port=3001", "--debug", "--colour"];
+  const args = ["--memory", "1500", "--port", "5001", "--web-port=3001", "--debug", "--colour"];
   expect(read({ PEER_PORT: "1", LOG_LEVEL: "info" }, args)).toMatchObject({
-    config: { peerPort: 5_001, httpPort: 3_001, logLevel: "debug" },
+    config: { capacityMemoryMb: 1_500, peerPort: 5_001, httpPort: 3_001, logLevel: "debug" },
     warnings: [expect.stringMatching(/^--colour: unknown option/)],
   });
   expect(() => read({}, ["--port"])).toThrow("PEER_PORT: expected a whole number");

@@ -1,7 +1,5 @@
 /** Names files by their content, like `ipfs add --cid-version=1`. So any gateway and any IPFS node can check them. */
 import { setImmediate as others } from "node:timers/promises";
-import { importByteStream } from "ipfs-unixfs-importer";
-import { balanced } from "ipfs-unixfs-importer/layout";
 import { z } from "../../framework/service.ts";
 
 /** Also a file's name on disk, so it must not lead to another folder. */
@@ -18,6 +16,9 @@ export const maxChildrenPerNode = 174;
 export async function cidOf(
   content: Uint8Array | Iterable<Uint8Array> | AsyncIterable<Uint8Array>,
 ): Promise<string> {
+  // A hundred modules, which a node without files never needs.
+  const { importByteStream } = await import("ipfs-unixfs-importer");
+  const { balanced } = await import("ipfs-unixfs-importer/layout");
   const kept = { put: async (cid: never) => cid };
   const pieces = content instanceof Uint8Array ? [content] : content;
   const { cid } = await importByteStream(asAsync(pieces), kept, {

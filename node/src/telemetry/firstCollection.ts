@@ -1,0 +1,52 @@
+/**
+ * Gives back the memory that a node's start has used, once, when the node first rests.
+ *
+ * An idle node makes too little garbage for V8 to shrink its heap. A collection that also compacts the heap and frees
+ * its pages returns over 20 MiB, for about 50 ms of processor time. It is not repeated: it also drops compiled code,
+ * which the next burst of calls would have to make again.
+ */
+import { Session } from "node:inspector/promises";
+
+export type Load = {
+  /** Since the process started. */
+  readonly cpuMs: number;
+  readonly heapBytes: number;
+  /** null if it is not measured yet. */
+  readonly loopDelayMs: number | null;
+};
+
+/** By then the threads that the start needed have ended. */
+const lookMs = 50_000;
+const restingShareMax = 0.06;
+/** A larger heap, or a machine without a free core, would make the pause long enough to be noticed. */
+const heapBytesMax = 96 * 2 ** 20;
+const loopDelayMsMax = 100;
+
+export function collectAtFirstRest(load: () => Load, collect = collectAll): void {
+  let before = load();
+  const looking = setInterval(() => {
+    const now = load();
+    const isResting = now.cpuMs - before.cpuMs <= restingShareMax * lookMs;
+    before = now;
+    if (now.heapBytes > heapBytesMax) clearInterval(looking);
+    else if (isResting && (now.loopDelayMs ?? 0) <= loopDelayMsMax) {
+      clearInterval(looking);
+      // Without it the node only stays as large as it is.
+      collect().catch(() => undefined);
+    }
+  }, lookMs).unref();
+}
+
+export function loadOfProcess(loopDelayMs: number | null): Load {
+  const { user, system } = process.cpuUsage();
+  return { cpuMs: (user + system) / 1_000, heapBytes: process.memoryUsage().heapUsed, loopDelayMs };
+}
+
+/** The inspector needs no flag for this, and opens no port. */
+async function collectAll(): Promise<void> {
+  const session = new Session();
+  session.connect();
+  await session.post("HeapProfiler.collectGarbage");
+  // V8 is still inside the session when the answer comes.
+  setImmediate(() => session.disconnect());
+}
