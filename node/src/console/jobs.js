@@ -21,7 +21,10 @@ const workerLink = (whose) =>
 
 const columns = {
   Job: ({ id }) => ({ text: id, href: `#jobs/${id}` }),
-  State: ({ status }) => ({ text: status, tone: tones[status] }),
+  State: ({ status, isPostponed }) => ({
+    text: isPostponed ? `${status}, postponed` : status,
+    tone: tones[status],
+  }),
   Progress: ({ status, progress }) =>
     atWork.has(status) ? { text: `${Math.round(progress)} %`, share: progress } : "–",
   Age: ({ createdMs }) => duration(Date.now() - createdMs),
@@ -83,6 +86,8 @@ function restOf(all) {
 
 const facts = {
   State: ({ status, attempt }) => (attempt > 1 ? `${status}, attempt ${attempt}` : status),
+  "Waits for": ({ after = [], notBefore }) =>
+    [...after, ...(notBefore ? [timeOf(1_000 * notBefore)] : [])].join(", ") || "–",
   "Asked for by": ({ creator }) => creator,
   Runs: ({ image, module }) => image ?? module ?? "its description is not here yet",
   Takes: ({ requirements: needs }) =>
@@ -102,6 +107,7 @@ const facts = {
 const words = {
   created: "asked for",
   funded: "funded on the chain",
+  ready: "its turn came",
   claimed: "taken",
   lost: "silent",
   completed: "result submitted",
@@ -114,7 +120,9 @@ const words = {
 };
 const blamed = new Set(["failed", "lost", "rejected", "reverted"]);
 
-function story({ event, from, error }) {
+function story({ event, from, error, by, reason }) {
+  if (reason !== undefined) return `offered by ${reason}`;
+  if (event === "cancelled" && by === null) return `called off: ${error}`;
   if (event === "lost" && from === "assigned") return "did not take it";
   const text = words[event] ?? event;
   return blamed.has(event) && error !== null ? `${text}: ${error}` : text;
@@ -134,9 +142,9 @@ export function jobView() {
   const files = h("ul", { class: "files", "aria-label": "Result" });
   const showFiles = keepList(
     files,
-    (cid) => cid,
-    (cid) => ({
-      element: h("li", {}, "Result ", h("a", { href: `ipfs/${cid}`, download: cid }, cid)),
+    ({ cid, name }) => `${cid}/${name}`,
+    ({ cid, name }) => ({
+      element: h("li", {}, "Result ", h("a", { href: `ipfs/${cid}`, download: name }, name)),
       update: () => undefined,
     }),
   );
@@ -159,23 +167,25 @@ export function jobView() {
       const [job, rows] = await Promise.all([read(`jobs/${id}`), read(`jobs/${id}/events`)]);
       setText(title, `Job ${job.id}`);
       about.show(Object.values(facts).map((factOf) => factOf(job)));
-      showFiles(job.result);
-      output.element.hidden = job.exitCode === null;
+      showFiles(job.result.map((cid, at) => ({ cid, name: job.resultNames?.[at] ?? cid })));
       history.show(rows);
+      await output.show(job);
     },
   };
 }
 
-/** Fetched when the user opens it. */
+/** Fetched while the user has it open: the log as it grows, and at the end the result's text. */
 function outputView() {
   const text = h("pre");
-  const element = h("details", { toggle: show }, h("summary", {}, "What it said"), text);
+  const element = h("details", { toggle: fetchText }, h("summary", {}, "What it said"), text);
   let id = null;
+  let hasResult = false;
 
-  async function show() {
+  async function fetchText() {
     if (!element.open) return;
-    const { output } = await read(`jobs/${id}/output`).catch(() => ({ output: "Nothing." }));
-    setText(text, output);
+    const said = await read(`jobs/${id}/${hasResult ? "output" : "log"}`).catch(() => ({}));
+    const none = hasResult ? "Nothing." : "Nothing so far, or its worker does not share it.";
+    setText(text, said.output || said.text || none);
   }
 
   return {
@@ -184,6 +194,12 @@ function outputView() {
       if (next === id) return;
       id = next;
       element.open = false;
+    },
+    async show({ attempt, exitCode }) {
+      element.hidden = attempt === 0;
+      if (hasResult && exitCode !== null) return;
+      hasResult = exitCode !== null;
+      await fetchText();
     },
   };
 }

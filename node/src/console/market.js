@@ -7,7 +7,9 @@ import { h, tile } from "./dom.js";
 import { amounts, count, counted, duration } from "./format.js";
 import { jobList, jobView } from "./jobs.js";
 import { livePage } from "./page.js";
+import { placement } from "./placement.js";
 import { read } from "./read.js";
+import { scheduleList } from "./schedules.js";
 import { settlement } from "./settlement.js";
 import { workerList, workerView } from "./workers.js";
 
@@ -16,7 +18,7 @@ export function market() {
   const top = figures();
   const opened = [jobView(), workerView()];
   const jobs = jobList({ onChoice: () => page.open() });
-  const parts = [top, ...opened, jobs, workerList(), settlement()];
+  const parts = [top, ...opened, jobs, placement(), scheduleList(), workerList(), settlement()];
 
   async function ask() {
     const overview = await read("jobs/stats/overview");

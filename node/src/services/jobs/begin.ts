@@ -8,16 +8,14 @@ import { sortedJson, unsigned } from "../typedCall.ts";
 import { type Books, happen, keep, write } from "./books.ts";
 import { chainNowOf, findJob, type JobCall, refuseState } from "./findJob.ts";
 import { isFinal } from "./lifecycle.ts";
+import { deleteLog } from "./log.ts";
 import { planSoon } from "./planning.ts";
-import type { Description, Job } from "./schema.ts";
-import { startByMs } from "./tiers.ts";
+import { takeOrder } from "./postponed.ts";
+import type { Job, Order } from "./schema.ts";
 import { noTotals } from "./totals.ts";
+import { postponementOf } from "./views.ts";
 
-export function create(
-  c: Books & Pick<JobCall, "refuse">,
-  by: string,
-  description: Description,
-): Job {
+export function create(c: Books & Pick<JobCall, "refuse">, by: string, description: Order): Job {
   const chainNow = chainNowOf(c);
   if (description.deadline <= chainNow) {
     const detail = `expected a deadline after ${chainNow}, which is now, got ${description.deadline}`;
@@ -27,12 +25,11 @@ export function create(
   const { deadline, reviewSeconds, provider } = description;
   const terms = { deadline, reviewSeconds, provider, reward: "0", token: null, chain: null };
   const job = { ...blank(c, `j${number}`, number), ...terms, creator: by, endsAt: deadline };
-  c.descriptions.set(job.id, description);
-  return write(c, null, described(c, job, description), { event: "created", by });
+  return write(c, null, takeOrder(c, job, description), { event: "created", by });
 }
 
 /** Anyone may submit the description, because its hash is on the chain. @param sent as it came, without defaults */
-export function describe(c: Books & JobCall, sent: unknown, description: Description): Job {
+export function describe(c: Books & JobCall, sent: unknown, description: Order): Job {
   const job = findJob(c);
   const expected = job.chain?.descriptionHash;
   const hash = Hash.keccak256(Hex.fromString(sortedJson(unsigned(sent))));
@@ -40,27 +37,9 @@ export function describe(c: Books & JobCall, sent: unknown, description: Descrip
     const detail = `expected a description with the hash ${expected ?? "of a job on the chain"}`;
     c.refuse(409, "description.wrong", { detail, hash });
   }
-  if (job.kind !== null) return job;
+  if (job.kind !== null || postponementOf(c, job)?.description) return job;
   if (job.status !== "open") return refuseState(c, job);
-  c.descriptions.set(job.id, description);
-  return write(c, job, described(c, job, description), { event: "described", by: null });
-}
-
-function described({ now }: Books, job: Job, description: Description): Job {
-  const { kind, requirements, priority, minReputation, provider, replication, tier } = description;
-  return {
-    ...job,
-    kind,
-    requirements,
-    priority,
-    tier,
-    // If the chain names a single worker, no second one can confirm the result.
-    replication: job.provider === null ? replication : 1,
-    startByMs: startByMs(tier, now),
-    minReputation: Math.max(job.minReputation, minReputation),
-    // The contract pays nobody but the provider that it was given.
-    provider: job.provider ?? provider,
-  };
+  return write(c, job, takeOrder(c, job, description), { event: "described", by: null });
 }
 
 const nobody = `0x${"0".repeat(40)}`;
@@ -134,7 +113,8 @@ function onFunded(c: Books, event: ChainEvent, args: z.output<typeof funded>): v
   const isOther = known !== undefined && known.chain !== null && known.chain.book !== book;
   if (state === "reverted" || (isOther && !isFinal(known))) return;
   const before = known && (happen(c, known, { kind: "reverted" }, null) ?? known);
-  for (const table of [c.descriptions, c.outputs]) table.delete(id);
+  for (const table of [c.descriptions, c.outputs, c.resultNames]) table.delete(id);
+  deleteLog(c, id);
   const { descriptionHash, inputCid, ...terms } = spec;
   const number = before?.number ?? nextNumber(c);
   const onChain = { book, id: args.id, descriptionHash, inputCid, funding };

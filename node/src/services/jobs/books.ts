@@ -31,6 +31,8 @@ import {
   jobs,
   kept,
   lookup,
+  postponement,
+  schedule,
   settlements,
 } from "./schema.ts";
 import { strategies } from "./strategy.ts";
@@ -49,6 +51,18 @@ export const books = {
   parameterChanges,
   /** The results' text output, by job. */
   outputs: table(z.string(), kept("outputs")),
+  /** The paths of the results' files, by job. They count only for the attempt with this fence. */
+  resultNames: table(z.object({ fence: z.int(), names: z.array(z.string()) }), kept("names")),
+  /** The output of the last attempt that sent any, by job. @see log.ts */
+  logs: table(
+    z.object({ fence: z.int().nullable(), attempt: z.int(), length: z.int(), sinceMs: z.number() }),
+    kept("logs"),
+  ),
+  logPages: table(z.string(), kept("log-pages")),
+  /** Keyed by job. @see postponed.ts */
+  postponed: table(postponement, kept("postponed")),
+  /** Keyed by name. */
+  schedules: table(schedule, kept("schedules")),
   /** Keyed by job and number, `j7/000001`. */
   history: table(happening, kept("history")),
   totals: value(totals, kept("totals")),
@@ -136,6 +150,7 @@ export function write(
   addUp(c, row, written);
   announce(c, row, written);
   keep(c, before, written);
+  if (before !== null) noteAftermath(c, before, written);
   planSoon(c);
   return written;
 }
@@ -150,6 +165,19 @@ function announce(c: Books, { from, to, event }: Happening, job: Job): void {
     // The job has all of a long result.
     noteEvent(c, "JobCompleted", { id, worker, result: result[0] ?? null });
   }
+}
+
+/** So long after an attempt, those who follow its output can still read the end. */
+const logKeptMs = 600_000;
+
+/** Notes what the next looks have to do because of this change. */
+function noteAftermath(c: Books, before: Job, job: Job): void {
+  if (isHeld(before) && !isHeld(job) && c.logs.has(job.id)) {
+    c.lookup.set(`logEnds/${digits(Math.ceil(c.now) + logKeptMs, 15)}/${job.id}`, job.id);
+  }
+  if (!isFinal(job) && job.status !== "submitted") return;
+  for (const [, id] of c.lookup.entries(`followers/${job.id}/`)) c.lookup.set(`review/${id}`, id);
+  if (job.kind === null && c.postponed.has(job.id)) c.lookup.set(`review/${job.id}`, job.id);
 }
 
 /** Writes a job without a row of history, as for signs of life. */
@@ -200,7 +228,7 @@ function isPlannable(job: Job): boolean {
 }
 
 /** Two hex digits. Reading starts at a random one, so nobody can hide the others. */
-const bucketOf = (number: number) => (number % 256).toString(16).padStart(2, "0");
+export const bucketOf = (number: number) => (number % 256).toString(16).padStart(2, "0");
 
 export function shownStatus({ status, paused }: Job): Job["status"] | "paused" {
   return paused && (status === "open" || status === "preparing" || status === "running")

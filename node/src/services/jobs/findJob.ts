@@ -1,5 +1,6 @@
 /** Finds the job that a call is about. */
 import type { CommandContext } from "../../framework/service.ts";
+import type { Rows } from "../../framework/tables.ts";
 import type { Worker } from "../workers/schema.ts";
 import { type Books, catchUp, happen, keep, momentOf } from "./books.ts";
 import { type Event, isFinal } from "./lifecycle.ts";
@@ -16,6 +17,13 @@ export type JobCall = Pick<
 export function findJob(c: Books & JobCall): Job {
   const job = c.jobs.get(c.params.id) ?? c.refuse(404, "job.unknown", { id: c.params.id });
   return catchUp(c, job);
+}
+
+/** For an id from `lookup`. */
+export function jobAt({ jobs }: { readonly jobs: Rows<Job> }, id: string): Job {
+  const job = jobs.get(id);
+  if (job === undefined) throw new Error(`the job ${id} is looked up, and is not there`);
+  return job;
 }
 
 type Workers = { readonly workers: { get(address: string): Worker | undefined } };

@@ -14,14 +14,17 @@ import { books } from "./books.ts";
 import { usageOf } from "./capacity.ts";
 import { change, createdBy, findJob, moved, workerAt } from "./findJob.ts";
 import { leaseMs } from "./lifecycle.ts";
+import { append, piece, position, readLog } from "./log.ts";
 import { envFor, envRoute } from "./openEnv.ts";
 import { availableTo, lookAtAll, placeOpen, planned, whyNot } from "./placement.ts";
 import { planningTimer, planSoon } from "./planning.ts";
-import { cid, complete, description } from "./schema.ts";
+import { resultPaths } from "./resultNames.ts";
+import { withSchedules } from "./schedules.ts";
+import { cid, complete, order } from "./schema.ts";
 import { choices, choicesIn, strategy } from "./strategy.ts";
 import { noTotals, overview, overviewOf } from "./totals.ts";
 import { listed, newsOf, page, queueOf, viewOf, wanted } from "./views.ts";
-import { claim, heartbeat, heldBy } from "./workerCalls.ts";
+import { claim, heartbeat, heldBy, submit } from "./workerCalls.ts";
 
 const open = true;
 const fence = z.int().min(0);
@@ -38,11 +41,11 @@ base.timer(planningTimer.timer, planningTimer.schema, (c) => {
 
 onEvents(base, "jobbook", (event, c) => onJobBook(c, event), { forgets: true });
 
-export const jobs = base
+export const jobs = withSchedules(base)
   .command(
     "POST /api/v1/jobs",
     // Not open, because it costs nothing, but takes room. Strangers pay on the chain.
-    { about: "posts a job without a reward", body: complete(description.extend(spoken)) },
+    { about: "posts a job without a reward", body: complete(order.extend(spoken)) },
     (c) => {
       const { by: _by, nonce: _nonce, signature: _signature, ...fields } = c.body;
       const job = create(c, speakerOf(c), fields);
@@ -147,7 +150,7 @@ export const jobs = base
     {
       open,
       about: "supplies the description of a job that was funded on the chain; open to anyone",
-      body: complete(description.extend(z.object(spoken).partial().shape)),
+      body: complete(order.extend(z.object(spoken).partial().shape)),
     },
     (c) => {
       const { by: _by, nonce: _nonce, signature: _signature, ...fields } = c.body;
@@ -209,20 +212,22 @@ export const jobs = base
       body: says({
         fence,
         result: z.array(cid).max(256),
+        names: resultPaths.optional().describe("the path of each file of the result"),
         exitCode: z.int(),
         output: z.string().max(65_536).optional(),
       }),
     },
-    (c) => {
-      const by = speakerOf(c);
-      const { fence, result, exitCode, output } = c.body;
-      const job = heldBy(c, by, fence);
-      const isVerified = c.workers.get(by)?.verified === true;
-      const event = { kind: "completed", result, exitCode, output, isVerified } as const;
-      const submitted = moved(c, job, event, by);
-      if (submitted.status === "submitted" && output !== undefined) c.outputs.set(job.id, output);
-      return viewOf(c, submitted);
-    },
+    (c) => viewOf(c, submit(c, speakerOf(c), c.body)),
+  )
+  .command(
+    "POST /api/v1/jobs/:id/log",
+    { open, about: "adds to the output of a running job", body: says({ fence, ...piece }) },
+    (c) => ({ length: append(c, heldBy(c, speakerOf(c), c.body.fence), c.body) }),
+  )
+  .query(
+    "GET /api/v1/jobs/:id/log",
+    { open, about: "the end of a running job's output, if its worker shares it", query: position },
+    (c) => readLog(c, c.jobs.get(c.params.id) ?? c.refuse(404, "job.unknown"), c.query),
   )
   .command(
     "POST /api/v1/jobs/:id/fail",

@@ -5,7 +5,14 @@
  * money is never trapped in a state. Of the final states only `confirmed` pays the worker in full, and none can be
  * left: a job ends once.
  */
-import { agreeing, digestOf, drawn, isHopeless, type Submission } from "./replication.ts";
+import {
+  agreeing,
+  digestOf,
+  drawn,
+  isHopeless,
+  namesDigestOf,
+  type Submission,
+} from "./replication.ts";
 import type { Job, Status } from "./schema.ts";
 
 export type Event =
@@ -243,7 +250,8 @@ function submitted(
   const { worker, replication } = job;
   if (worker === null) throw new Error(`${job.id} was completed by nobody`);
   const { result, exitCode, isVerified } = event;
-  const answers = [...job.answers, { worker, digest: digestOf(event), isVerified }];
+  const answer = { worker, digest: digestOf(event), isVerified, ...namesDigestOf(event) };
+  const answers = [...job.answers, answer];
   const same = agreeing({ answers, replication });
   // The result stays secret until then: no worker can copy it, and the creator cannot get it without paying.
   if (same !== null) {

@@ -2,7 +2,9 @@
 import type { Rows } from "../../framework/tables.ts";
 import { isProven, type Worker } from "../workers/schema.ts";
 import { type Books, catchUp, digits, happen, momentOf } from "./books.ts";
+import { jobAt } from "./findJob.ts";
 import { hadTurn, mayRetake, usedUp } from "./lifecycle.ts";
+import { deleteOldLogs } from "./log.ts";
 import { isAnyAble } from "./plan/requirements.ts";
 import {
   type Worker as Host,
@@ -13,6 +15,7 @@ import {
   reasonFor,
 } from "./plan.ts";
 import { planSoon } from "./planning.ts";
+import { review } from "./postponed.ts";
 import type { Job } from "./schema.ts";
 import { strategyFor, type WithStrategies } from "./strategy.ts";
 
@@ -27,6 +30,8 @@ export type PlanTables = WithStrategies & {
 const blindMsMax = 60_000;
 /** Jobs ended in one log entry. The next look continues with the rest. */
 const overdueMax = 100;
+/** Postponed jobs looked at in one log entry: those with news, and some others. */
+const reviewedMax = { due: 50, others: 10 };
 /** Bounds a plan to some milliseconds of work, however many jobs and workers there are. Workers may also claim jobs. */
 const plannedMax = { jobs: 100, workers: 200 };
 /** The rows from which they are selected. */
@@ -39,7 +44,7 @@ const turnMs = 2_000;
 const againMs = 10_000;
 
 /**
- * Ends overdue jobs. Called by the timer.
+ * Ends overdue jobs, and starts postponed ones. Called by the timer.
  *
  * @param dueMs the time for which this look was scheduled
  * @returns false if another look has replaced it
@@ -48,14 +53,16 @@ export function lookAtAll(c: Books, dueMs: number): boolean {
   if (c.nextLook.get() !== dueMs) return false;
   c.nextLook.delete();
   const ended = endOverdue(c);
-  const waitMs = ended >= overdueMax ? 0 : untilNextMs(c);
+  reviewPostponed(c);
+  deleteOldLogs(c);
+  const isBehind = ended >= overdueMax || c.lookup.entries("review/").next().done !== true;
+  const waitMs = isBehind ? 0 : untilNextMs(c);
   if (waitMs !== null) planSoon(c, waitMs);
   return true;
 }
 
 /** Offers open jobs to workers. */
 export function placeOpen(c: Books): void {
-  const openCount = c.totals.get()?.byStatus.open ?? 0;
   const chosen = planned(c, {});
   for (const assignment of chosen.assignments) {
     const { job, worker } = assignment;
@@ -67,7 +74,7 @@ export function placeOpen(c: Books): void {
   }
   const pauses = chosen.waiting.map(({ job }) => pauseLeftMs(c, jobAt(c, job)));
   if (pauses.some((ms) => ms > 0)) planSoon(c, Math.min(...pauses.filter((ms) => ms > 0)));
-  if (openCount > plannedMax.jobs) planSoon(c, turnMs);
+  if (chosen.assignments.length + chosen.waiting.length >= plannedMax.jobs) planSoon(c, turnMs);
 }
 
 function endOverdue(c: Books): number {
@@ -89,15 +96,31 @@ function endOverdue(c: Books): number {
   return ids.size;
 }
 
+function reviewPostponed(c: Books): void {
+  const ids = new Set<string>();
+  for (const [place, id] of c.lookup.entries("notBefore/")) {
+    if (dueIn(place) > c.now || ids.size >= reviewedMax.due) break;
+    ids.add(id);
+  }
+  for (const [, id] of c.lookup.entries("review/")) {
+    if (ids.size >= reviewedMax.due) break;
+    ids.add(id);
+  }
+  // A leader of an earlier release ends a job without a note for its followers.
+  for (const id of someOf(c.lookup, "postponed/", reviewedMax.others, () => true, 200)) ids.add(id);
+  for (const id of ids) review(c, jobAt(c, id));
+}
+
 /** null if nothing will become due. */
 function untilNextMs(c: Books): number | null {
-  const [lease] = c.lookup.entries("lease/").next().value ?? [];
-  const [end] = c.lookup.entries("ends/").next().value ?? [];
+  const [end, ...byHost] = ["ends/", "lease/", "notBefore/"].map(
+    (prefix) => c.lookup.entries(prefix).next().value?.[0],
+  );
   if (end === undefined) return null;
   const chainNow = momentOf(c)?.chainNow ?? 0;
   // Half of the remaining time, because a chain's clock is less regular than a host's.
   const endMs = Math.min(((dueIn(end) - chainNow) * 1_000) / 2, blindMsMax);
-  return Math.min(endMs, lease === undefined ? endMs : dueIn(lease) - c.now);
+  return Math.min(endMs, ...byHost.map((place) => (place ? dueIn(place) - c.now : endMs)));
 }
 
 /** The time in a key such as `ends/000001700000000/…`. */
@@ -215,7 +238,7 @@ export function whyNot(
   if (job.paused) return "it is paused";
   if (job.chain?.isTakenBack) return "the chain took back the block that it was funded in";
   const planned = asPlanned(job, avoid);
-  if (planned === null) return "its description is still to come";
+  if (planned === null) return "its description or its turn is still to come";
   return plan([hostOf(c, worker)], [planned]).waiting[0]?.why ?? null;
 }
 
@@ -280,10 +303,4 @@ function asPlanned(job: Job, avoid: readonly string[]): Planned | null {
     reward: job.token === null ? Number(job.reward) : 0,
     avoid,
   };
-}
-
-export function jobAt({ jobs }: Pick<PlanTables, "jobs">, id: string): Job {
-  const job = jobs.get(id);
-  if (job === undefined) throw new Error(`the job ${id} is looked up, and is not there`);
-  return job;
 }

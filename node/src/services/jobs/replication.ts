@@ -13,6 +13,7 @@ export type Submission = {
   readonly result: readonly string[];
   readonly exitCode: number;
   readonly output?: string | undefined;
+  readonly names?: readonly string[] | undefined;
 };
 
 /** After so many dissenting results, the job is given up: it may give another result each time. */
@@ -22,6 +23,18 @@ const dissentMax = 2;
 export function digestOf({ result, exitCode, output = "" }: Submission): string {
   const answer = { result, exitCode, ...(result.length === 0 && { output }) };
   return Hash.keccak256(Hex.fromString(sortedJson(answer)));
+}
+
+export function namesDigestOf({ names }: Submission): Pick<Answer, "namesDigest"> {
+  if (names === undefined) return {};
+  return { namesDigest: Hash.keccak256(Hex.fromString(sortedJson(names))) };
+}
+
+/** Whether the names of the last result's files are as certain as the files. */
+export function agreeOnNames(job: JobAnswers): boolean {
+  const last = job.answers.at(-1);
+  const same = agreeing(job)?.filter(({ namesDigest }) => namesDigest === last?.namesDigest) ?? [];
+  return last?.isVerified === true || same.length >= job.replication;
 }
 
 type JobAnswers = Pick<Job, "answers" | "replication">;

@@ -6,6 +6,9 @@ import { tier } from "./tiers.ts";
 
 export const cid = z.string().regex(/^[A-Za-z0-9]{32,128}$/, "expected a CID");
 const text = z.string().max(4_096);
+export const inputsMax = 256;
+/** The output that a worker may send in one call while a job runs. */
+export const pieceLengthMax = 16_384;
 
 export const requirements = z.strictObject({
   cpu: z.number().positive().max(4_096),
@@ -33,7 +36,7 @@ export const description = z.strictObject({
   command: z.array(text).max(256).default([]),
   /** Sealed, so that only the worker with the job can read them; null if there are none. */
   env: sealedBy("job post --env").nullable().default(null),
-  inputs: z.array(cid).max(256).default([]),
+  inputs: z.array(cid).max(inputsMax).default([]),
   requirements,
   minReputation: z.int().min(0).max(1000).default(0),
   /** When the result is due: seconds since the Unix epoch, by the chain's blocks. */
@@ -49,6 +52,58 @@ export const description = z.strictObject({
   /** How many different workers have to get the same result, unless one is verified. */
   replication: z.int().min(1).max(3).default(1),
 });
+
+const afterState = z.enum(["confirmed", "submitted"]);
+
+/** A description, and when the job may begin. Members of earlier releases read no stored description with more fields. */
+export const order = description.extend({
+  after: z
+    .array(z.string().regex(/^[cj][1-9]\d{0,15}$/, "expected the id of a job, such as c1"))
+    .max(32)
+    .optional()
+    .describe("earlier jobs of the same creator: it waits for them, and gets their result files"),
+  afterState: afterState
+    .optional()
+    .describe("the state that they have to reach; confirmed by default"),
+  notBefore: z
+    .int()
+    .min(0)
+    .max(999_999_999_999)
+    .optional()
+    .describe("its earliest start, in seconds since the Unix epoch, by the leader's clock"),
+});
+export type Order = z.output<typeof order>;
+
+export const postponement = z.object({
+  /** Tells the job from another one that gets its id after a reorganisation. null: it has no reward. */
+  funding: z.string().nullable(),
+  /** null once the job's turn has come. */
+  description: description.nullable(),
+  after: z.array(z.object({ id: z.string(), funding: z.string().nullable() })),
+  afterState,
+  notBefore: z.int().nullable(),
+  /** The results that it took, each with a path below `/inputs`. */
+  namedInputs: z.array(z.object({ path: z.string(), cid })),
+});
+export type Postponement = z.output<typeof postponement>;
+
+export const scheduledJob = description.omit({ deadline: true });
+
+export const schedule = z.object({
+  creator: address,
+  when: z.string(),
+  timeZone: z.string(),
+  withinSeconds: z.int(),
+  job: scheduledJob,
+  /** The next run, and the id of its timer. */
+  nextMs: z.number().nullable(),
+  timer: z.string().nullable(),
+  lastJob: z.string().nullable(),
+  runs: z.int(),
+  /** Runs that were left out because the one before had no result yet. */
+  skipped: z.int(),
+});
+export type Schedule = z.output<typeof schedule>;
 
 type Checked = Pick<Description, "kind" | "image" | "module" | "provider" | "replication">;
 
@@ -93,6 +148,8 @@ export const answer = z.object({
   digest: z.string(),
   /** Whether the worker was verified when it submitted this. */
   isVerified: z.boolean(),
+  /** The digest of its files' names. Workers of earlier releases send none, so they need not agree. */
+  namesDigest: z.string().optional(),
 });
 export type Answer = z.output<typeof answer>;
 

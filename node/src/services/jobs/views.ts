@@ -1,25 +1,57 @@
 /** Jobs as clients see them. */
-import { z } from "../../framework/service.ts";
-import type { Rows, Single } from "../../framework/tables.ts";
+import { type QueryContext, z } from "../../framework/service.ts";
+import type { Rows } from "../../framework/tables.ts";
 import type { Steps } from "../../store/steps.ts";
 import { address } from "../signed.ts";
-import { shownStatus } from "./books.ts";
-import { jobAt, type PlanTables } from "./placement.ts";
-import { type Description, type Job, status } from "./schema.ts";
-import type { Totals } from "./totals.ts";
+import { type books, shownStatus } from "./books.ts";
+import { jobAt } from "./findJob.ts";
+import { isFinal } from "./lifecycle.ts";
+import { type Job, type Postponement, status } from "./schema.ts";
 
-type Described = PlanTables & { readonly descriptions: Rows<Description> };
+type Tables = QueryContext<typeof books, unknown, unknown>;
+type Described = Pick<Tables, "jobs" | "lookup" | "descriptions" | "postponed" | "resultNames">;
 
 /** Leaves out submitted results until enough workers agree. */
-export function viewOf({ descriptions }: Pick<Described, "descriptions">, job: Job) {
-  const description = descriptions.get(job.id) ?? { inputs: [] as string[] };
+export function viewOf(c: Described, job: Job) {
+  const postponement = postponementOf(c, job);
+  const kept = postponement?.description ?? null;
+  const description = c.descriptions.get(job.id) ?? kept ?? { inputs: [] as string[] };
   const { inputCid } = job.chain ?? {};
   const isMissing =
     inputCid !== undefined && inputCid !== "" && !description.inputs.includes(inputCid);
   const inputs = isMissing ? [inputCid, ...description.inputs] : description.inputs;
   const { answers, ...shown } = job;
   const submittedBy = answers.map(({ worker }) => worker);
-  return { ...description, ...shown, inputs, submittedBy, status: shownStatus(job) };
+  return {
+    ...description,
+    ...shown,
+    kind: job.kind ?? kept?.kind ?? null,
+    requirements: job.requirements ?? kept?.requirements ?? null,
+    ...(postponement !== null && timingOf(job, postponement)),
+    inputs,
+    submittedBy,
+    status: shownStatus(job),
+    /** The path of each file of `result`; null if the worker named none. */
+    resultNames: namesOf(c, job),
+  };
+}
+
+function timingOf(job: Job, postponement: Postponement) {
+  const { description, afterState, notBefore, namedInputs } = postponement;
+  const after = postponement.after.map(({ id }) => id);
+  const isPostponed = description !== null && !isFinal(job);
+  return { after, afterState, notBefore, namedInputs, isPostponed };
+}
+
+/** null if the job never waited. */
+export function postponementOf(c: Pick<Tables, "postponed">, job: Job): Postponement | null {
+  const row = c.postponed.get(job.id);
+  return row?.funding === (job.chain?.funding ?? null) ? row : null;
+}
+
+export function namesOf(c: Pick<Tables, "resultNames">, job: Job): readonly string[] | null {
+  const row = job.result.length === 0 ? undefined : c.resultNames.get(job.id);
+  return row?.fence === job.fence ? row.names : null;
 }
 
 export const page = {
@@ -57,7 +89,7 @@ export function newsOf<Row>(table: Rows<Row>): Rows<Row> {
 }
 
 /** The queue of open jobs. `oldestMs`: how long the first one has waited, apart from paused ones. */
-export function queueOf(c: PlanTables & { readonly totals: Single<Totals>; readonly now: number }) {
+export function queueOf(c: Pick<Tables, "jobs" | "lookup" | "totals" | "now">) {
   const [, id] = c.lookup.entries("status/open/").next().value ?? [];
   return {
     length: c.totals.get()?.byStatus.open ?? 0,

@@ -4,6 +4,7 @@ import { type Books, happen, keep } from "./books.ts";
 import { findJob, type JobCall, moved, refuseState, workerAt } from "./findJob.ts";
 import { isFinal, leaseFrom, leaseMs } from "./lifecycle.ts";
 import { whyNot } from "./placement.ts";
+import { agreeOnNames, type Submission } from "./replication.ts";
 import type { Job } from "./schema.ts";
 import { strategyFor } from "./strategy.ts";
 
@@ -37,6 +38,25 @@ export function heldBy(c: Books & JobCall, by: string, fence: number): Job {
   if (job.fence === fence && job.worker === by) return job;
   const detail = `expected the fence of the claim that counts, got ${fence}`;
   return c.refuse(409, "fence.old", { detail, state: job.status });
+}
+
+export function submit(
+  c: Books & JobCall,
+  by: string,
+  { fence, result, exitCode, output, names }: Submission & { readonly fence: number },
+): Job {
+  if (names !== undefined && names.length !== result.length) {
+    const detail = `body.names: expected ${result.length}, one for each file of the result, got ${names.length}`;
+    c.refuse(400, "request.invalid", { detail });
+  }
+  const isVerified = c.workers.get(by)?.verified === true;
+  const event = { kind: "completed", result, exitCode, output, names, isVerified } as const;
+  const job = moved(c, heldBy(c, by, fence), event, by);
+  if (job.status !== "submitted") return job;
+  if (output !== undefined) c.outputs.set(job.id, output);
+  if (names !== undefined && agreeOnNames(job))
+    c.resultNames.set(job.id, { fence, names: [...names] });
+  return job;
 }
 
 export type Beat = {

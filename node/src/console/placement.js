@@ -1,0 +1,44 @@
+/** The strategy by which jobs are placed, which an operator chooses here. Each job's history says why it went where. */
+import { h, panel, setAttribute, setText } from "./dom.js";
+import { change, read } from "./read.js";
+
+const meanings = new Map([
+  [null, "Jobs are offered as by spread, but workers may also take them unasked."],
+  ["spread", "Each job goes to the worker with most room."],
+  ["binpack", "Each job goes to the fullest worker that still has room."],
+  ["trust", "Each job goes to the most trusted worker."],
+  ["cost", "Each job goes to the cheapest worker."],
+  ["pareto", "Whole plans are compared by speed, room, trust and price (NSGA-II)."],
+]);
+
+export function placement() {
+  const meaning = h("p", { class: "quiet" });
+  const problem = h("p", { role: "status" });
+  const buttons = [...meanings.keys()].map((strategy) => ({
+    strategy,
+    element: h("button", { type: "button", click: () => choose(strategy) }, strategy ?? "none"),
+  }));
+  const group = { class: "choices", role: "group", "aria-label": "Strategy" };
+  const choices = h("div", group, ...buttons.map(({ element }) => element));
+
+  function show({ jobs: chosen }) {
+    for (const { strategy, element } of buttons) {
+      setAttribute(element, "aria-pressed", String(strategy === chosen));
+    }
+    setText(meaning, `${meanings.get(chosen)} A job's history says why its worker was chosen.`);
+  }
+
+  async function choose(strategy) {
+    try {
+      show(await change("PUT", "api/v1/placement", { jobs: strategy }));
+      setText(problem, "");
+    } catch (error) {
+      setText(problem, error.message);
+    }
+  }
+
+  return {
+    element: panel("Placement", choices, meaning, problem),
+    load: async () => show(await read("placement?consistency=local")),
+  };
+}

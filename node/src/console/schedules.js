@@ -1,0 +1,29 @@
+/** The schedules that post jobs again and again. */
+import { panel } from "./dom.js";
+import { count, timeOf } from "./format.js";
+import { read } from "./read.js";
+import { liveTable } from "./table.js";
+
+const columns = {
+  Name: ({ name }) => name,
+  When: ({ when, timeZone }) => `${when} (${timeZone})`,
+  Next: ({ nextMs }) => (nextMs === null ? "–" : timeOf(nextMs)),
+  "Last job": ({ lastJob }) =>
+    lastJob === null ? "–" : { text: lastJob, href: `#jobs/${lastJob}` },
+  Runs: ({ runs }) => count(runs),
+  Skipped: ({ skipped }) => count(skipped),
+};
+
+export function scheduleList() {
+  const table = liveTable({ title: "Schedules", columns, keyOf: ({ name }) => name });
+  const element = panel("Schedules", table.element);
+  element.hidden = true;
+  return {
+    element,
+    async load() {
+      const schedules = await read("schedules?consistency=local");
+      element.hidden = schedules.length === 0;
+      table.show(schedules);
+    },
+  };
+}

@@ -1,0 +1,140 @@
+/**
+ * Schedules, which post a job without a reward again and again. The cluster has no money to spend: runs with a reward
+ * are funded ahead by their creator, each with its own `notBefore`.
+ */
+import { type Service, type Timer, z } from "../../framework/service.ts";
+import { speakerOf, spoken } from "../signed.ts";
+import { create } from "./begin.ts";
+import { type Books, type books, catchUp, momentOf } from "./books.ts";
+import { calendarExpected, calendarOf, isTimeZone, nextAfter } from "./calendar.ts";
+import { chainNowOf, type JobCall } from "./findJob.ts";
+import { isHeld } from "./lifecycle.ts";
+import { complete, type Schedule, scheduledJob } from "./schema.ts";
+
+const open = true;
+const schedulesMax = 100;
+export const scheduleName = /^[a-z0-9][a-z0-9-]{0,62}$/;
+
+const wanted = z.strictObject({
+  ...spoken,
+  when: z
+    .string()
+    .max(200, { abort: true })
+    .refine((text) => calendarOf(text) !== null, calendarExpected)
+    .describe('such as "every night", "every monday at 08:30" or "0 3 * * *"'),
+  timeZone: z
+    .string()
+    .max(64, { abort: true })
+    .refine(isTimeZone, "expected a time zone, such as Europe/Berlin")
+    .default("UTC"),
+  withinSeconds: z
+    .int()
+    .min(60)
+    .max(2_592_000)
+    .default(86_400)
+    .describe("from the start of each run to its deadline"),
+  job: complete(scheduledJob),
+});
+
+export function withSchedules<Calls>(base: Service<typeof books, Calls>) {
+  const timer: Timer<string> = base.timer("schedule", z.string(), (c) => {
+    const schedule = c.schedules.get(c.input);
+    if (schedule === undefined) return;
+    // Times that passed while there was no leader get this one run together.
+    c.schedules.set(c.input, armed(c, timer, c.input, run(c, schedule)));
+  });
+  const found = (c: Pick<JobCall, "refuse">, name: string, schedule: Schedule | undefined) => {
+    const detail = "expected a schedule that GET /api/v1/schedules lists";
+    return schedule ?? c.refuse(404, "schedule.unknown", { name, detail });
+  };
+  return base
+    .command(
+      "PUT /api/v1/schedules/:name",
+      // Not open, like a job without a reward.
+      {
+        about: "posts a job without a reward again and again; replaces the schedule",
+        body: wanted,
+      },
+      (c) => {
+        const { name } = c.params;
+        const { when, timeZone, withinSeconds, job } = c.body;
+        const creator = speakerOf(c);
+        chainNowOf(c);
+        if (!scheduleName.test(name)) {
+          const detail = "name: expected up to 63 lower-case letters, digits and hyphens";
+          c.refuse(400, "request.invalid", { detail });
+        }
+        const before = c.schedules.get(name);
+        if (before === undefined && c.schedules.size >= schedulesMax) {
+          const detail = `there are ${schedulesMax} schedules: expected one to be deleted first`;
+          c.refuse(409, "schedule.tooMany", { detail });
+        }
+        if (before?.timer) c.cancel(before.timer);
+        const { lastJob = null, runs = 0, skipped = 0 } = before ?? {};
+        const given = { creator, when, timeZone, withinSeconds, job, lastJob, runs, skipped };
+        const schedule = armed(c, timer, name, given);
+        if (schedule.nextMs === null) {
+          c.refuse(400, "request.invalid", {
+            detail: `when: expected a day that exists, got ${when}`,
+          });
+        }
+        c.schedules.set(name, schedule);
+        return shown(name, schedule);
+      },
+    )
+    .query(
+      "GET /api/v1/schedules",
+      { open, about: "all schedules, without their jobs" },
+      function* (c) {
+        const all = [];
+        for (const [name, schedule] of c.schedules.entries()) {
+          const { job: _job, ...brief } = shown(name, schedule);
+          all.push(brief);
+          yield;
+        }
+        return all;
+      },
+    )
+    .query("GET /api/v1/schedules/:name", { open, about: "one schedule" }, (c) =>
+      shown(c.params.name, found(c, c.params.name, c.schedules.get(c.params.name))),
+    )
+    .command(
+      "DELETE /api/v1/schedules/:name",
+      { about: "ends a schedule; the jobs that it has posted stay" },
+      (c) => {
+        const { name } = c.params;
+        const schedule = found(c, name, c.schedules.get(name));
+        if (schedule.timer !== null) c.cancel(schedule.timer);
+        c.schedules.delete(name);
+      },
+    );
+}
+
+type Unarmed = Omit<Schedule, "nextMs" | "timer">;
+
+function armed(c: Books, timer: Timer<string>, name: string, schedule: Unarmed): Schedule {
+  const calendar = calendarOf(schedule.when);
+  const nextMs = calendar === null ? null : nextAfter(calendar, schedule.timeZone, c.now);
+  return { ...schedule, nextMs, timer: nextMs === null ? null : c.at(nextMs, timer, name) };
+}
+
+/** Posts the job, unless the last one still has no result. */
+function run(c: Books, schedule: Schedule): Schedule {
+  const { creator, job, withinSeconds, lastJob } = schedule;
+  const known = lastJob === null ? undefined : c.jobs.get(lastJob);
+  const last = known && catchUp(c, known);
+  if (last !== undefined && (last.status === "open" || isHeld(last))) {
+    return { ...schedule, skipped: schedule.skipped + 1 };
+  }
+  // The chain's clock stands still while the chain is away.
+  const now = Math.max(momentOf(c)?.chainNow ?? 0, Math.floor(c.now / 1_000));
+  const refuse = (_status: number, code: string): never => {
+    throw new Error(`the job of a schedule was refused: ${code}`);
+  };
+  const { id } = create({ ...c, refuse }, creator, { ...job, deadline: now + withinSeconds });
+  return { ...schedule, lastJob: id, runs: schedule.runs + 1 };
+}
+
+function shown(name: string, { timer: _timer, ...schedule }: Schedule) {
+  return { name, ...schedule };
+}

@@ -1,0 +1,167 @@
+import * as Hash from "ox/Hash";
+import * as Hex from "ox/Hex";
+import { expect, test } from "vitest";
+import { service, z } from "../../../../node/src/framework/service.ts";
+import { books } from "../../../../node/src/services/jobs/books.ts";
+import { addressOf } from "../../../../node/src/services/signed.ts";
+import { sortedJson } from "../../../../node/src/services/typedCall.ts";
+import { ann, bob, cidOf, createMarket, creator, described, type Market } from "./market.ts";
+
+const [first, second] = [cidOf("x"), cidOf("y")];
+const jobIn = ({ get }: Market, id: string) => get(`/api/v1/jobs/${id}`) as object;
+
+function submit({ say }: Market, id: string, result: object, key = ann) {
+  const { fence } = say(key, `POST /api/v1/jobs/${id}/claim`).body as { fence: number };
+  return say(key, `POST /api/v1/jobs/${id}/complete`, { fence, exitCode: 0, ...result });
+}
+
+const confirm = ({ say }: Market, id: string) =>
+  say(creator, `POST /api/v1/jobs/${id}/confirm`, { quality: 90 });
+
+/** Reads and writes the tables as a member of an earlier release does. */
+const earlier = service("earlier", books)
+  .query("GET /descriptions", (c) => Object.fromEntries(c.descriptions.entries()))
+  .command("POST /forget-notes", { body: z.string() }, (c) => c.lookup.delete(`review/${c.body}`));
+
+function marketWithAnn() {
+  const market = createMarket(earlier);
+  market.register(ann);
+  return market;
+}
+
+test("a job begins once all before it are confirmed, and gets their files", async () => {
+  const market = marketWithAnn();
+  const [a, b] = [market.create(), market.create()];
+  const id = market.create({ after: [a, b], inputs: [first] });
+  submit(market, a, { result: [first, second], names: ["frames/1.bmp", "frames/2.bmp"] });
+  submit(market, b, { result: [second] });
+  confirm(market, a);
+  market.say(creator, `PATCH /api/v1/jobs/${id}`, { priority: 7 });
+  await market.cluster.advance(2_000);
+  expect(jobIn(market, id)).toMatchObject({ status: "open", isPostponed: true, after: [a, b] });
+  expect(market.say(ann, `POST /api/v1/jobs/${id}/claim`).body.code).toBe("job.unfit");
+
+  confirm(market, b);
+  market.cluster.killLeader();
+  await market.cluster.advance(2_000);
+  expect(jobIn(market, id)).toMatchObject({
+    status: "assigned",
+    isPostponed: false,
+    priority: 7,
+    inputs: [first, second],
+    command: [first, second],
+    namedInputs: [
+      { path: "j1/frames/1.bmp", cid: first },
+      { path: "j1/frames/2.bmp", cid: second },
+      { path: `j2/${second}`, cid: second },
+    ],
+  });
+});
+
+test("it need not wait for the review", async () => {
+  const market = marketWithAnn();
+  const id = market.create({ after: [market.create()], afterState: "submitted" });
+  submit(market, "j1", { result: [first] });
+  await market.cluster.advance(2_000);
+  expect(jobIn(market, id)).toMatchObject({ status: "assigned", inputs: [first] });
+});
+
+test("all jobs behind one that ends without a result are cancelled, and say why", async () => {
+  const market = marketWithAnn();
+  const id = market.create({ after: [market.create({ after: [market.create()] })] });
+  market.say(creator, "POST /api/v1/jobs/j1/cancel");
+  await market.cluster.advance(3_000);
+  const lastError = "it waited for j2, which ended as cancelled";
+  expect(jobIn(market, id)).toMatchObject({ status: "cancelled", lastError, isPostponed: false });
+});
+
+test("so is one that would get too many files", async () => {
+  const market = marketWithAnn();
+  const id = market.create({ after: [market.create()], inputs: [second] });
+  submit(market, "j1", { result: Array(256).fill(first) });
+  await market.cluster.advance(2_000);
+  expect(jobIn(market, id)).toMatchObject({ lastError: expect.stringContaining("257 inputs") });
+});
+
+test("only earlier jobs of the same creator can be waited for", () => {
+  const market = marketWithAnn();
+  const post = (key: string, its: object) =>
+    market.say(key, "POST /api/v1/jobs", { ...described, ...its }).body.code;
+  market.create();
+  expect(post(bob, { after: ["j1"] })).toBe("after.unknown");
+  expect(post(creator, { after: ["j2"] })).toBe("after.unknown");
+  expect(post(creator, { notBefore: described.deadline })).toBe("job.tooLate");
+});
+
+test("a job begins at its time, and not before", async () => {
+  const market = marketWithAnn();
+  const notBefore = Math.ceil(market.cluster.now() / 1_000) + 20;
+  const id = market.create({ notBefore, deadline: notBefore + 100 });
+  await market.cluster.advance(19_000);
+  expect(jobIn(market, id)).toMatchObject({ status: "open", isPostponed: true });
+  await market.cluster.advance(3_000);
+  expect(jobIn(market, id)).toMatchObject({ status: "assigned" });
+});
+
+test("earlier members see no description too soon, and none with a new field", async () => {
+  const market = marketWithAnn();
+  const stored = () => market.cluster.call("GET /descriptions").body as Record<string, object>;
+  const id = market.create({ after: [market.create()] });
+  await market.cluster.advance(1_000);
+  expect(Object.keys(stored())).toEqual(["j1"]);
+  submit(market, "j1", { result: [first] });
+  confirm(market, "j1");
+  // An earlier leader would not have written the note.
+  expect(market.cluster.call("POST /forget-notes", { body: id }).body).toBe(true);
+  await market.cluster.advance(1_000);
+  const released =
+    "command deadline env inputs kind minReputation module priority provider replication requirements reviewSeconds tier";
+  expect(Object.keys(stored()[id] ?? {}).sort()).toEqual(released.split(" "));
+});
+
+async function fund(market: Market, id: string, description: object, funding = id) {
+  const nobody = `0x${"0".repeat(40)}`;
+  const descriptionHash = Hash.keccak256(Hex.fromString(sortedJson(description)));
+  const terms = { token: nobody, provider: nobody, reward: "7", deadline: "2000" };
+  const spec = { ...terms, reviewSeconds: 60, minReputation: 0, inputCid: "", descriptionHash };
+  const by = addressOf(creator);
+  await market.tell("JobCreated", { id, creator: by, funding: `0x${funding.repeat(64)}`, spec });
+  return market.call(`POST /api/v1/jobs/c${id}/description`, description);
+}
+
+test("a funded job is refunded if the chain replaces the job that it waits for", async () => {
+  const market = marketWithAnn();
+  await fund(market, "1", described);
+  expect((await fund(market, "2", { ...described, after: ["c1"] })).status).toBe(200);
+  await fund(market, "1", described, "f");
+  await market.cluster.advance(2_000);
+  const lastError = "it waited for c1, whose funding the chain took back";
+  expect(jobIn(market, "c2")).toMatchObject({ status: "cancelled", lastError });
+  expect(Object.values(market.settled())).toEqual(['{"outcome":"refunded"}']);
+});
+
+test.each([
+  [["../a", "b"]],
+  [["/etc/a", "b"]],
+  [["a\\b", "b"]],
+  [["a\u001b[2J", "b"]],
+  [["a", "a"]],
+  [["a", "a/b"]],
+  [["a"]],
+])("a result's files cannot be named %j", (names) => {
+  const market = marketWithAnn();
+  const { body } = submit(market, market.create(), { result: [first, second], names });
+  expect(body).toMatchObject({ code: "request.invalid", detail: expect.stringContaining("names") });
+});
+
+test.each([
+  [["a"], ["a"]],
+  [["b"], null],
+])("with replication names count only if they agree too: %j", (names, resultNames) => {
+  const market = marketWithAnn();
+  market.register(bob);
+  const id = market.create({ replication: 2 });
+  submit(market, id, { result: [first], names: ["a"] });
+  const { body } = submit(market, id, { result: [first], names }, bob);
+  expect(body).toMatchObject({ status: "submitted", resultNames });
+});

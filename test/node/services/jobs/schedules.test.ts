@@ -1,0 +1,57 @@
+import { expect, test } from "vitest";
+import { addressOf } from "../../../../node/src/services/signed.ts";
+import { ann, createMarket, creator, described } from "./market.ts";
+
+const { deadline: _deadline, ...job } = described;
+const path = "/api/v1/schedules/report";
+const hourMs = 3_600_000;
+
+function scheduled() {
+  const market = createMarket();
+  const put = (its: object = {}, at = path) =>
+    market.say(creator, `PUT ${at}`, { when: "every hour", job, ...its });
+  const untilNext = () =>
+    market.cluster.advance((market.get(path) as { nextMs: number }).nextMs - market.cluster.now());
+  return { ...market, put, untilNext };
+}
+
+test("a schedule posts its job once each time, whoever leads, until it is deleted", async () => {
+  const { put, get, say, call, cluster, register, untilNext } = scheduled();
+  put();
+  // Its first timer must not go off as well.
+  const { nextMs } = put({ withinSeconds: 600 }).body;
+  await untilNext();
+  const first = { creator: addressOf(creator), reward: "0", deadline: nextMs / 1_000 + 600 };
+  expect(get("/api/v1/jobs")).toMatchObject([first]);
+  register(ann);
+  const { fence } = say(ann, "POST /api/v1/jobs/j1/claim").body;
+  say(ann, "POST /api/v1/jobs/j1/complete", { fence, result: [], exitCode: 0 });
+  cluster.killLeader();
+  await untilNext();
+  expect(get("/api/v1/schedules")).toMatchObject([
+    { name: "report", runs: 2, skipped: 0, lastJob: "j2", nextMs: nextMs + 2 * hourMs },
+  ]);
+  say(creator, "POST /api/v1/jobs/j2/cancel");
+  expect(call(`DELETE ${path}`).status).toBe(204);
+  await cluster.advance(2 * hourMs);
+  expect(get("/api/v1/jobs")).toHaveLength(2);
+  expect(get(path)).toMatchObject({ code: "schedule.unknown" });
+});
+
+test("a run is left out while the one before has no result", async () => {
+  const { put, get, untilNext } = scheduled();
+  put({ when: "every minute" });
+  await untilNext();
+  await untilNext();
+  expect(get(path)).toMatchObject({ runs: 1, skipped: 1 });
+});
+
+test("a schedule that could never run is refused with the reason", () => {
+  const { put, get } = scheduled();
+  expect(put({ when: "often" }).body.detail).toContain('such as "every night"');
+  expect(put({ when: "0 0 30 2 *" }).body.detail).toContain("a day that exists");
+  expect(put({ timeZone: "Mars/Olympus" }).body.detail).toContain("expected a time zone");
+  expect(put({ job: { ...job, kind: "docker" } }).body.detail).toContain("an image for docker");
+  expect(put({}, "/api/v1/schedules/Report").body.detail).toContain("lower-case");
+  expect(get("/api/v1/schedules")).toEqual([]);
+});
