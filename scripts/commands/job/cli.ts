@@ -1,5 +1,10 @@
 /** Defines and checks the options of `job`. */
 import { type Command, InvalidArgumentError, Option } from "commander";
+import {
+  calendarExpected,
+  calendarOf,
+  isTimeZone,
+} from "../../../node/src/services/jobs/calendar.ts";
 import { tier } from "../../../node/src/services/jobs/tiers.ts";
 import {
   address,
@@ -14,11 +19,17 @@ import {
 import { newCommand } from "../../lib/command.ts";
 import { wholeNumber } from "../../lib/wholeNumber.ts";
 import type { Where } from "./open.ts";
-import type { Wanted } from "./post.ts";
+import type { Wanted, Work } from "./post.ts";
+import type { Scheduled, Series } from "./schedule.ts";
 
 export type Task =
   | { readonly kind: "post"; readonly wanted: Wanted }
-  | { readonly kind: "show"; readonly id: string; readonly dir?: string }
+  | ({ readonly kind: "series"; readonly wanted: Wanted } & Series)
+  | ({ readonly kind: "schedule" } & Scheduled)
+  | { readonly kind: "schedules" }
+  | { readonly kind: "unschedule"; readonly name: string }
+  | { readonly kind: "show"; readonly id: string; readonly dir?: string; readonly byCid?: boolean }
+  | { readonly kind: "logs"; readonly id: string; readonly follow: boolean }
   | { readonly kind: "confirm"; readonly id: string; readonly quality: number }
   | { readonly kind: "dispute"; readonly id: string; readonly reason: string }
   | { readonly kind: "cancel"; readonly id: string }
@@ -57,6 +68,13 @@ function commandFor(decide: (task: Task) => void): Command {
         "job post --image …@sha256:… --reward 1 --verified-only --env API_KEY",
         "with this shell's API_KEY, for its worker alone",
       ],
+      ["job post --module sum.wasm --after c1 --reward 1", "once c1 is confirmed, with its result"],
+      ["job post --module a.wasm --every night --times 7 --reward 1", "seven runs, funded now"],
+      [
+        "job schedule report --module a.wasm --every night",
+        "unpaid, until `job unschedule report`",
+      ],
+      ["job logs c1 --follow", "what it prints while it runs"],
       ["job show c1 --dir result", "how far it is, and the files of its result"],
       ["job confirm c1", "what was handed in is good"],
       ["job settle c1", "pays whom the cluster says"],
@@ -66,6 +84,7 @@ function commandFor(decide: (task: Task) => void): Command {
   const job = withMarket(bare);
   addPost(job, decide);
   addVerdicts(job, decide);
+  addSchedules(job, decide);
   job
     .command("settle")
     .description("bring the members' word to the contract, which pays by it")
@@ -109,8 +128,21 @@ function addVerdicts(job: Command, decide: (task: Task) => void): void {
     .command("show")
     .description("show a job's state, worker and output, and the deadline for checking its result")
     .argument("<id>", about, jobId)
-    .option("--dir <folder>", "where to write the files of its result, by their CIDs", folder)
-    .action((id: string, given: { dir?: string }) => decide({ kind: "show", id, ...given }));
+    .option(
+      "--dir <folder>",
+      "where to write the files of its result; replaces no other file",
+      folder,
+    )
+    .option("--by-cid", "names those files by their CIDs, not by their paths in /output")
+    .action((id: string, given: { dir?: string; byCid?: boolean }) =>
+      decide({ kind: "show", id, ...given }),
+    );
+  job
+    .command("logs")
+    .description("show what a job prints; a paid one only at its end, unless its worker shares it")
+    .argument("<id>", about, jobId)
+    .option("-f, --follow", "go on until it has a result, or is over", false)
+    .action((id: string, { follow }: { follow: boolean }) => decide({ kind: "logs", id, follow }));
   job
     .command("confirm")
     .description("say that the result is good: the worker may be paid")
@@ -135,9 +167,73 @@ function addVerdicts(job: Command, decide: (task: Task) => void): void {
 }
 
 function addPost(job: Command, decide: (task: Task) => void): void {
+  withWork(job.command("post").description("fund a job, and have workers see it"))
+    .requiredOption("--reward <coins>", "such as 0.5, of the chain's own", wei)
+    .option(
+      "--after <id>",
+      "a job of yours to wait for; its result files are in /inputs/ID; repeatable",
+      (text: string, before: readonly string[] = []) => [...before, jobId(text)],
+    )
+    .addOption(
+      new Option(
+        "--after-state <state>",
+        "that those jobs have to reach (default: confirmed)",
+      ).choices(["confirmed", "submitted"]),
+    )
+    .addOption(
+      new Option("--not-before <time>", "its earliest start, such as 2030-01-31T22:00Z")
+        .argParser(futureSeconds)
+        .conflicts("every"),
+    )
+    .addOption(everyOption())
+    .addOption(timeZoneOption())
+    .option("--times <count>", "runs of --every to fund now, each with the whole reward", (text) =>
+      wholeNumber(text, 1, 100),
+    )
+    .action(({ every, timeZone, times, ...given }: Given<Wanted> & Partial<Series>) => {
+      const wanted = workIn(job, given);
+      if (every === undefined && times === undefined && timeZone === undefined) {
+        decide({ kind: "post", wanted });
+      } else if (every === undefined || times === undefined) {
+        throw job.error(
+          "error: expected --every and --times together; `job schedule` has no end, and pays nothing",
+        );
+      } else {
+        decide({ kind: "series", wanted, every, times, timeZone: timeZone ?? localZone() });
+      }
+    });
+}
+
+function addSchedules(job: Command, decide: (task: Task) => void): void {
+  const schedule = job
+    .command("schedule")
+    .description(
+      "have the cluster post a job without a reward again and again; needs the permission",
+    )
+    .argument(
+      "<name>",
+      "lower-case letters, digits and hyphens; replaces the schedule of that name",
+    );
+  withWork(schedule)
+    .addOption(everyOption().makeOptionMandatory())
+    .addOption(timeZoneOption())
+    .action((name: string, given: Given<Work> & Pick<Series, "every"> & Partial<Series>) => {
+      const { every, timeZone = localZone(), ...work } = given;
+      decide({ kind: "schedule", name, every, timeZone, work: workIn(job, work) });
+    });
   job
-    .command("post")
-    .description("fund a job, and have workers see it")
+    .command("schedules")
+    .description("list the schedules, with their last jobs and next runs")
+    .action(() => decide({ kind: "schedules" }));
+  job
+    .command("unschedule")
+    .description("end a schedule; its jobs stay")
+    .argument("<name>", "as `schedules` lists it")
+    .action((name: string) => decide({ kind: "unschedule", name }));
+}
+
+function withWork(command: Command): Command {
+  return command
     .option("--module <file>", "of WebAssembly (WASI)")
     .option("--image <name@sha256:…>", "a container's; sha256:… is one that workers have")
     .option("--input <file>", "that it gets, by its CID in /inputs; more than once", listed, [])
@@ -153,10 +249,9 @@ function addPost(job: Command, decide: (task: Task) => void): void {
       variable,
       {},
     )
-    .requiredOption("--reward <coins>", "such as 0.5, of the chain's own", wei)
     .option(
       "--hours <count>",
-      "until it has to be handed in",
+      "until it has to be handed in, from now or from its time",
       (text) => wholeNumber(text, 1, 720),
       24,
     )
@@ -180,19 +275,46 @@ function addPost(job: Command, decide: (task: Task) => void): void {
     .option("--verified-only", "for workers that somebody vouches for", false)
     .option("--network", "for workers that lend theirs", false)
     .option("--cpu <cores>", "that it needs", cores, 1)
-    .option("--memory <megabytes>", "that it needs", (text) => wholeNumber(text, 1, 999_999), 256)
-    .action(({ input: inputs, memory: memoryMb, ...rest }: Posting) => {
-      if ((rest.module === undefined) === (rest.image === undefined)) {
-        throw job.error("error: expected --module or --image");
-      }
-      decide({ kind: "post", wanted: { ...rest, inputs, memoryMb } });
-    });
+    .option("--memory <megabytes>", "that it needs", (text) => wholeNumber(text, 1, 999_999), 256);
 }
 
-type Posting = Omit<Wanted, "inputs" | "memoryMb"> & {
+/** As the options name it. */
+type Given<Of extends Work> = Omit<Of, "inputs" | "memoryMb"> & {
   readonly input: readonly string[];
   readonly memory: number;
 };
+
+function workIn<Options extends Given<Work>>(job: Command, { input, memory, ...rest }: Options) {
+  if ((rest.module === undefined) === (rest.image === undefined)) {
+    throw job.error("error: expected --module or --image");
+  }
+  return { ...rest, inputs: input, memoryMb: memory };
+}
+
+function everyOption(): Option {
+  const about = 'such as night (03:00), "15 minutes", "monday at 08:30", or cron: "0 3 * * *"';
+  return new Option("--every <when>", about).argParser((text) => {
+    if (calendarOf(text) !== null) return text;
+    throw new InvalidArgumentError(`${calendarExpected.replace("expected", "Expected")}.`);
+  });
+}
+
+function timeZoneOption(): Option {
+  return new Option("--time-zone <name>", "of --every (default: this machine's)").argParser(
+    (text) => {
+      if (isTimeZone(text)) return text;
+      throw new InvalidArgumentError("Expected a time zone, such as Europe/Berlin.");
+    },
+  );
+}
+
+const localZone = (): string => new Intl.DateTimeFormat().resolvedOptions().timeZone ?? "UTC";
+
+function futureSeconds(text: string): number {
+  const ms = /^\d{4}-\d\d-\d\d/.test(text) ? Date.parse(text) : Number.NaN;
+  if (ms > Date.now()) return Math.ceil(ms / 1_000);
+  throw new InvalidArgumentError("Expected a time in the future, such as 2030-01-31T22:00Z.");
+}
 
 const percent = (text: string): number => wholeNumber(text, 0, 100);
 

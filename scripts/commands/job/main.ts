@@ -1,38 +1,82 @@
 /** `job`: posts work with a reward, shows, judges and settles it, and reports good workers to other chains. */
 import { exitCodes, type Result } from "../../lib/command.ts";
-import { say } from "../../lib/terminal.ts";
+import { keyIn } from "../../lib/key.ts";
+import { complain, say } from "../../lib/terminal.ts";
 import { callOff } from "./cancel.ts";
 import { parseJobOptions, type Task } from "./cli.ts";
 import { finish } from "./finish.ts";
-import { openJobs, openToLook } from "./open.ts";
+import { showLog } from "./logs.ts";
+import { openJobs, openToLook, openWith, type Where } from "./open.ts";
 import { filesOf, type Parts, post } from "./post.ts";
 import { createReputationBook } from "./reputation.ts";
+import {
+  listSchedules,
+  postSeries,
+  requireFilesKept,
+  schedule,
+  startsOf,
+  unschedule,
+} from "./schedule.ts";
 import { look, textOf } from "./show.ts";
+
+type Told = Pick<Result, "document" | "text">;
 
 export async function main(args: readonly string[]): Promise<Result> {
   const { task, ...where } = parseJobOptions(args);
-  if (task.kind === "show") {
-    const looked = await look(await openToLook(where), task);
-    return { exitCode: exitCodes.done, document: looked, text: textOf(looked) };
-  }
-  // No key is made or funded for a job whose files are refused.
-  if (task.kind === "post") await filesOf(task.wanted);
-  return { exitCode: exitCodes.done, ...(await carryOut(await openJobs(where), task)) };
+  return { exitCode: exitCodes.done, ...(await carryOut(where, task)) };
 }
 
-async function carryOut(
-  parts: Parts,
-  task: Exclude<Task, { readonly kind: "show" }>,
-): Promise<Pick<Result, "document" | "text">> {
-  const { market } = parts;
+/** No key is made for a task that signs nothing, or for a job that is refused here. */
+async function carryOut(where: Where, task: Task): Promise<Told> {
   switch (task.kind) {
+    case "show": {
+      const looked = await look(await openToLook(where), task);
+      return { document: looked, text: textOf(looked) };
+    }
+    case "logs": {
+      const { market } = await openToLook(where);
+      return { document: await showLog(market, task, { print: say, remark: complain }) };
+    }
+    case "schedules":
+      return listSchedules((await openToLook(where)).market);
+    case "unschedule":
+      return unschedule((await openToLook(where)).market, task.name);
+    case "schedule":
+      await filesOf(task.work);
+      return schedule(await openWith(where, await keyIn(where.key)), task);
     case "post": {
-      const posted = await post(parts, task.wanted, say);
+      const { wanted } = task;
+      await filesOf(wanted);
+      if (wanted.notBefore !== undefined) requireFilesKept(wanted, wanted.notBefore);
+      const posted = await post(await openJobs(where), wanted, say);
+      const awaited =
+        wanted.after || wanted.notBefore ? "its turn, and then for a worker" : "a worker";
       const text =
-        `${posted.id} waits for a worker. Once its result is there, you can look at it for ${task.wanted.review} h: ` +
+        `${posted.id} waits for ${awaited}. Once its result is there, you can look at it for ${wanted.review} h: ` +
         "after that it is paid, unless you have disputed it.";
       return { document: posted, text };
     }
+    case "series": {
+      const starts = startsOf(task, task.wanted);
+      await filesOf(task.wanted);
+      return postSeries(await openJobs(where), task.wanted, starts, say);
+    }
+    case "confirm":
+    case "dispute":
+    case "cancel":
+    case "settle":
+    case "reputation":
+      return decide(await openJobs(where), task);
+    default:
+      return task satisfies never;
+  }
+}
+
+type Decision = Extract<Task, { kind: "confirm" | "dispute" | "cancel" | "settle" | "reputation" }>;
+
+async function decide(parts: Parts, task: Decision): Promise<Told> {
+  const { market } = parts;
+  switch (task.kind) {
     case "confirm": {
       const { id, quality } = task;
       await market.speak("POST /api/v1/jobs/:id/confirm", { quality }, { id });

@@ -1,4 +1,5 @@
 /** The market, the chain and the account that a command works with: the local cluster's, if no other is named. */
+import { randomBytes } from "node:crypto";
 import { RefusedError } from "../../../node/client/errors.ts";
 import { keyIn } from "../../lib/key.ts";
 import { patientEndpoint } from "../../lib/patientEndpoint.ts";
@@ -30,23 +31,30 @@ export function localMembers(dataDir: string): readonly string[] {
   return record.nodes.map(({ number }) => nodeUrl(record, number));
 }
 
+/** Signs nothing that counts, so it neither reads nor makes a key file. */
+export function openToLook(place: Place) {
+  return openWith(place, `0x${randomBytes(32).toString("hex")}`);
+}
+
 /** Asks the chain nothing, so it works while that is down. */
-export async function openToLook({ dataDir, key, ...where }: Where) {
+export async function openWith({ dataDir, ...where }: Place, privateKey: string) {
   const local = () => recordOfRunning(layoutOf(dataDir));
   const members = where.cluster ?? localMembers(dataDir);
   const rpc = patientEndpoint(where.rpc ?? rpcUrlOf(local().basePort), callMsMax);
-  const privateKey = await keyIn(key);
   const market = await openMarket({
     members,
     signer: privateKey,
     token: where.token,
     contract: where.contract ?? null,
   });
-  return { market, rpc, privateKey, content: contentOf(market) };
+  return { market, rpc, content: contentOf(market) };
 }
 
 export async function openJobs(where: Where) {
-  const { market, rpc, privateKey, content } = await openToLook(where);
+  // No key is made if no local cluster runs.
+  const cluster = where.cluster ?? localMembers(where.dataDir);
+  const privateKey = await keyIn(where.key);
+  const { market, rpc, content } = await openWith({ ...where, cluster }, privateKey);
   const account = accountOf(privateKey, rpc);
   if (await endow(account, rpc)) say(`a development chain: ${account.address} got 10 ether`);
   const book =

@@ -10,7 +10,7 @@ import { RefusedError } from "../../../node/client/index.ts";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { cidOf } from "../../../node/src/services/content/cid.ts";
 import { fileBytesMax } from "../../../node/src/services/content/parts.ts";
-import { complete, description } from "../../../node/src/services/jobs/schema.ts";
+import { complete, order } from "../../../node/src/services/jobs/schema.ts";
 import type { Tier } from "../../../node/src/services/jobs/tiers.ts";
 import type { Env } from "../../../node/src/services/sealedEnv.ts";
 import { sortedJson } from "../../../node/src/services/typedCall.ts";
@@ -21,16 +21,17 @@ import type { Market } from "../work/market.ts";
 import type { Account } from "./account.ts";
 import { bookEvents, feeLimitOf, feeOf, fund } from "./book.ts";
 import { type Key, sealFor } from "./seal.ts";
+import { jobOf } from "./show.ts";
 
-export type Wanted = {
+/** What a job runs, and on which workers. */
+export type Work = {
   /** A file, or a container's image: name@sha256:…, or sha256:… if workers have it. */
   readonly module?: string;
   readonly image?: string;
   /** Files. */
   readonly inputs: readonly string[];
   readonly command: readonly string[];
-  /** In wei. */
-  readonly reward: bigint;
+  /** From its earliest start to its deadline. */
   readonly hours: number;
   /** Hours in which the result can be looked at. */
   readonly review: number;
@@ -42,6 +43,16 @@ export type Wanted = {
   readonly verifiedOnly: boolean;
   readonly network: boolean;
   readonly env: Env;
+};
+
+export type Wanted = Work & {
+  /** In wei. */
+  readonly reward: bigint;
+  /** Jobs that it waits for. */
+  readonly after?: readonly string[];
+  readonly afterState?: "confirmed" | "submitted";
+  /** In seconds since the Unix epoch. */
+  readonly notBefore?: number;
 };
 
 export type Posted = {
@@ -61,10 +72,18 @@ export async function post(
 ): Promise<Posted> {
   const { market, account, book } = parts;
   const files = await filesOf(wanted);
-  const body = await descriptionOf(parts, wanted, files);
+  const { after, afterState, notBefore } = wanted;
+  await requirePredecessors(market, after ?? []);
+  const body = {
+    ...(await descriptionOf(parts, wanted, files)),
+    deadline: (notBefore ?? Math.floor(Date.now() / 1_000)) + wanted.hours * 3_600,
+    after,
+    afterState,
+    notBefore,
+  };
   const { deadline, reviewSeconds, inputs } = body;
   const text = sortedJson(body);
-  const { error } = complete(description).safeParse(JSON.parse(text));
+  const { error } = complete(order).safeParse(JSON.parse(text));
   if (error !== undefined) throw new UsageError(z.prettifyError(error));
   await follow(market, book);
   const funding = {
@@ -93,6 +112,25 @@ export async function post(
   return { id, inputs, reviewSeconds, feePercent };
 }
 
+/** @throws UsageError for a job that the cluster would not wait for, which it says only once the reward is paid */
+async function requirePredecessors(market: Market, ids: readonly string[]): Promise<void> {
+  for (const id of ids) {
+    const { creator, status } = await jobOf(market, id).catch((error: unknown) => {
+      throw new UsageError(`--after ${id}: ${reasonOf(error)}`);
+    });
+    if (creator !== market.address) {
+      throw new UsageError(
+        `--after ${id}: expected a job of ${market.address}, got one of ${creator}`,
+      );
+    }
+    if (["cancelled", "failed", "expired"].includes(status)) {
+      throw new UsageError(
+        `--after ${id}: it is ${status}: expected one that has or may get a result`,
+      );
+    }
+  }
+}
+
 /** Node.js has this, but its types do not. */
 declare const WebAssembly: { validate(bytes: Uint8Array): boolean };
 
@@ -104,7 +142,7 @@ type Files = {
 };
 
 /** @throws UsageError */
-export async function filesOf({ module: program, inputs: names }: Wanted): Promise<Files> {
+export async function filesOf({ module: program, inputs: names }: Work): Promise<Files> {
   const all = new Map<string, Uint8Array>();
   async function add(option: string, file: string): Promise<string> {
     const bytes = await readFile(file).catch((error: unknown) => {
@@ -128,7 +166,12 @@ export async function filesOf({ module: program, inputs: names }: Wanted): Promi
   return { all, module, inputs };
 }
 
-async function descriptionOf({ market, rpc }: Parts, wanted: Wanted, { module, inputs }: Files) {
+/** Without a deadline. */
+export async function descriptionOf(
+  { market, rpc }: Pick<Parts, "market" | "rpc">,
+  wanted: Work & Pick<Wanted, "after">,
+  { module, inputs }: Files,
+) {
   const { chainId, contract, address } = market;
   const owner = { chainId, contract, service: "jobs", owner: address } as const;
   const { cpu, memoryMb, verifiedOnly, network, command, replication, tier } = wanted;
@@ -138,11 +181,10 @@ async function descriptionOf({ market, rpc }: Parts, wanted: Wanted, { module, i
       env: await sealFor(await market.ask<Key>("GET /api/v1/jobs/env-key"), rpc, wanted.env, owner),
     }),
     ...(module === null ? { kind: "docker", image: wanted.image } : { kind: "wasm", module }),
-    // A module gets the names of its inputs as arguments. An image has a command of its own.
-    command: module !== null && command.length === 0 ? inputs : command,
+    // A module gets the names of its inputs as arguments. If some are still to come, the cluster names them all.
+    command: module !== null && command.length === 0 && !wanted.after ? inputs : command,
     inputs,
     requirements: { cpu, memoryMb, verifiedOnly, network },
-    deadline: Math.floor(Date.now() / 1_000) + wanted.hours * 3_600,
     reviewSeconds: wanted.review * 3_600,
     replication,
     tier,

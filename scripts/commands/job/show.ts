@@ -1,16 +1,14 @@
 /** Shows a creator the state of a job. */
 
-import { writeFile } from "node:fs/promises";
-import { join } from "node:path";
 import * as Value from "ox/Value";
 import { RefusedError } from "../../../node/client/index.ts";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
-import { makeFolder } from "../../../node/src/folder.ts";
-import { mayRetake } from "../../../node/src/services/jobs/lifecycle.ts";
+import { attemptsMax } from "../../../node/src/services/jobs/lifecycle.ts";
 import { columns } from "../../lib/columns.ts";
 import type { Content } from "../work/content.ts";
 import type { Market } from "../work/market.ts";
 import { feeOf } from "./book.ts";
+import { pathsOf, writeResult } from "./result.ts";
 
 export type Shown = {
   readonly id: string;
@@ -29,6 +27,13 @@ export type Shown = {
   readonly endsAt: number;
   /** CIDs. */
   readonly result: readonly string[];
+  /** Their paths in `/output`; null: the worker named none. Earlier releases leave it out. */
+  readonly resultNames?: readonly string[] | null;
+  /** Whether it waits for the jobs in `after`, or for `notBefore`, in seconds. */
+  readonly isPostponed?: boolean;
+  readonly after?: readonly string[];
+  readonly afterState?: string;
+  readonly notBefore?: number | null;
   readonly lastError: string | null;
   /** Workers that have failed at it, or fallen silent. */
   readonly failedBy?: readonly string[];
@@ -46,31 +51,31 @@ export type Looked = Shown & {
 export const jobOf = (market: Pick<Market, "ask">, id: string): Promise<Shown> =>
   market.ask<Shown>("GET /api/v1/jobs/:id", { params: { id } });
 
+/** null if no result was submitted with its output. */
+export function outputOf(market: Pick<Market, "ask">, id: string): Promise<string | null> {
+  return market
+    .ask<{ readonly output: string }>("GET /api/v1/jobs/:id/output", { params: { id } })
+    .then((answer) => answer.output)
+    .catch((error: unknown) => {
+      if (error instanceof RefusedError && error.status === 404) return null;
+      throw error;
+    });
+}
+
 type Looking = {
   readonly market: Pick<Market, "ask">;
   readonly content: Content;
   readonly rpc: Endpoint;
 };
 
-/** @param dir folder for the files of the result, named by CID; without it, none are written */
+/** @param dir folder for the files of the result; without it, none are written */
 export async function look(
   { market, content, rpc }: Looking,
-  { id, dir }: { readonly id: string; readonly dir?: string },
+  { id, dir, byCid }: { readonly id: string; readonly dir?: string; readonly byCid?: boolean },
 ): Promise<Looked> {
   const job = await jobOf(market, id);
-  const route = "GET /api/v1/jobs/:id/output";
-  const output = await market
-    .ask<{ readonly output: string }>(route, { params: { id } })
-    .then((answer) => answer.output)
-    .catch((error: unknown) => {
-      if (error instanceof RefusedError && error.status === 404) return null;
-      throw error;
-    });
-  if (dir !== undefined) {
-    await makeFolder(dir);
-    const { signal } = new AbortController();
-    for (const cid of job.result) await writeFile(join(dir, cid), await content.fetch(cid, signal));
-  }
+  const output = await outputOf(market, id);
+  if (dir !== undefined) await writeResult(content, byCid ? { result: job.result } : job, dir);
   const { chain } = job;
   const feePercent = chain === null ? 0 : await feeOf(rpc, chain.book, id).catch(() => null);
   return { ...job, output, feePercent };
@@ -90,14 +95,23 @@ export function textOf(job: Looked): string {
     ],
     ["last error", lastError],
     ["dispute", disputeReason],
-    ...job.result.map((cid) => ["result", cid] as const),
+    ...pathsOf(job).map(
+      ({ cid, path }) => ["result", path === cid ? cid : `${cid}  ${path}`] as const,
+    ),
   ];
   const known = rows.flatMap(([name, text]) => (text ? [[name, text]] : []));
   const printed = output === null || output === "" ? [] : ["it printed:", output.trimEnd()];
   return [id, ...columns(known), ...printed].join("\n");
 }
 
-function nextOf({ id, kind, status, endsAt, chain, lastError, failedBy = [] }: Shown): string {
+function awaitedBy({ after = [], afterState, notBefore }: Shown): string {
+  const jobs = after.length === 0 ? [] : [`for ${after.join(", ")} to be ${afterState}`];
+  const time = notBefore ? [`until ${new Date(notBefore * 1_000).toISOString()}`] : [];
+  return [...jobs, ...time].join(" and ");
+}
+
+function nextOf(job: Shown): string {
+  const { id, kind, status, endsAt, chain, failedBy = [] } = job;
   // A creator can name a deadline that no calendar has.
   const until = endsAt > 8.64e12 ? "for ever" : `until ${new Date(endsAt * 1_000).toISOString()}`;
   switch (status) {
@@ -105,7 +119,9 @@ function nextOf({ id, kind, status, endsAt, chain, lastError, failedBy = [] }: S
       if (kind === null) {
         return `it has no description yet, so no worker can begin; "job cancel ${id}" calls it off`;
       }
-      const out = failedBy.filter((worker) => worker !== mayRetake({ failedBy, lastError }));
+      if (job.isPostponed) return `it waits ${awaitedBy(job)}, and can be handed in ${until}`;
+      const turnsOf = (worker: string) => failedBy.filter((each) => each === worker).length;
+      const out = [...new Set(failedBy)].filter((worker) => turnsOf(worker) >= attemptsMax);
       const other = out.length === 0 ? "" : ` other than ${out.join(", ")}`;
       return `it waits for a worker${other}, and can be handed in ${until}`;
     }

@@ -15,6 +15,7 @@ import { stopCommand, whereText } from "../../testbed/cluster/plan.ts";
 import type { OpenLevers } from "../../testbed/network/levers.ts";
 import { foregroundOf, type Serving, startInBackground } from "./background.ts";
 import { parseStartOptions, type StartOptions } from "./cli.ts";
+import { keepClockForJobs } from "./clock.ts";
 import { documentOf, overviewOf } from "./overview.ts";
 
 const parent = process.ppid;
@@ -106,7 +107,9 @@ async function run(options: StartOptions, surroundings: Surroundings): Promise<b
     const details = { owner, ending, contracts, slots, asksWho: await asksWho(cluster) };
     const document = { ...documentOf(cluster, contracts), owner };
     await serving({ document, text: overviewOf(cluster, details) });
+    const clock = keepClockForJobs(cluster, rpc);
     report(`${await stopRequested}: stopping`);
+    clearInterval(clock);
     await cluster.stop();
     report("stopped");
     return true;

@@ -1,13 +1,16 @@
 /** One job at this worker, from the claim until it is completed, failed, or given back. */
 import { randomUUID } from "node:crypto";
-import { writeFile } from "node:fs/promises";
-import { join } from "node:path";
+import { link, writeFile } from "node:fs/promises";
+import { dirname, join } from "node:path";
 import { RefusedError } from "../../../node/client/index.ts";
+import { makeFolder } from "../../../node/src/folder.ts";
+import { isPlainPath, resultPaths } from "../../../node/src/services/jobs/resultNames.ts";
 import type { Description } from "../../../node/src/services/jobs/schema.ts";
 import { reasonOf } from "../../lib/failure.ts";
 import type { Content } from "./content.ts";
 import { envOf } from "./env.ts";
 import { openFolders, ownerOf } from "./folders.ts";
+import { sendLog } from "./log.ts";
 import type { Market } from "./market.ts";
 import { outputMax, outputOf, textWith } from "./output.ts";
 import type { Program, Running, Task } from "./program.ts";
@@ -34,6 +37,8 @@ export type AttemptOptions = {
   readonly say: (sentence: string) => void;
   /** Whether creators get the output of failed jobs that have a reward. Default: no. */
   readonly shareFailures?: boolean;
+  /** Whether anybody can follow the output of jobs that have a reward. Default: no. */
+  readonly shareOutput?: boolean;
 };
 
 type Control = { readonly ending: AbortController; readonly resting: Resting };
@@ -44,6 +49,8 @@ type Claimed = {
     readonly id: string;
     readonly creator: string;
     readonly reward: string;
+    /** The results of the jobs that it waited for. */
+    readonly namedInputs?: readonly { readonly path: string; readonly cid: string }[];
   };
 };
 type Wanted = { readonly leaseMs: number; readonly wanted: "run" | "pause" | "stop" };
@@ -68,7 +75,7 @@ export function attempt(id: string, options: AttemptOptions): Attempt {
 
 async function carryOut(
   id: string,
-  { market, content, programs, say, shareFailures = false }: AttemptOptions,
+  { market, content, programs, say, shareFailures = false, shareOutput = false }: AttemptOptions,
   control: Control,
 ): Promise<Outcome> {
   const { ending, resting } = control;
@@ -81,6 +88,8 @@ async function carryOut(
   const lease = keepLease({ market, id, claimed, ...control });
   // Failed work is not paid. So a program could print its answer, or name a folder after it, and then fail on purpose.
   const isDiscreet = description.reward !== "0" && !shareFailures;
+  const isFollowed = (description.reward === "0" || shareOutput) && description.replication === 1;
+  const log = isFollowed ? sendLog((piece) => tell("log", piece)) : null;
   /** Once the program runs, all that a discreet worker tells of a failure. */
   let summary: string | null = null;
   try {
@@ -88,8 +97,8 @@ async function carryOut(
     if (program === undefined) throw new Error(`this worker runs no ${description.kind}`);
     say(`${id}: claimed, and fetches what it needs`);
     const env = await envOf(market, claimed);
-    const task: Task = { name, description, env, ...folders };
-    await bring(task, content, ending.signal);
+    const task: Task = { name, description, env, ...folders, ...(log && { onOutput: log.add }) };
+    await bring(task.folder, description, content, ending.signal);
     const running = await program.start(task, ending.signal);
     summary = outputFailure;
     resting.begin(running, description.requirements.cpu);
@@ -97,6 +106,7 @@ async function carryOut(
     say(`${id}: running`);
     const { exitCode, output } = await running.ended;
     ending.signal.throwIfAborted();
+    await log?.flush();
     if (exitCode !== 0) {
       summary = `exit code ${exitCode}`;
       throw new Error(`${summary}: ${output.trim().slice(-1_000)}`);
@@ -104,7 +114,9 @@ async function carryOut(
     const result: string[] = [];
     const written = await outputOf(task.output);
     for (const { bytes } of written.files) result.push(await content.keep(bytes));
-    await tell("complete", { result, output: textWith(output, written, result), exitCode });
+    const submission = { result, output: textWith(output, written, result), exitCode };
+    const paths = written.files.map(({ path }) => path);
+    await withNames((names) => tell("complete", { ...submission, names }), paths);
     say(`${id}: completed${result.length > 0 ? `, with ${result.join(", ")}` : ""}`);
     return "completed";
   } catch (error) {
@@ -115,17 +127,38 @@ async function carryOut(
     say(isGivenBack ? `${id}: given back` : `${id}: failed: ${reasonOf(error)}`);
     return isGivenBack ? "released" : "failed";
   } finally {
+    log?.end();
     lease.end();
     resting.end();
     await remove();
   }
 }
 
-async function bring({ folder, description }: Task, content: Content, signal: AbortSignal) {
-  for (const cid of description.inputs) {
-    const file = join(folder, "inputs", cid);
-    await writeFile(file, await content.fetch(cid, signal), { mode: 0o444 });
+async function bring(folder: string, job: Claimed["job"], content: Content, signal: AbortSignal) {
+  const inputs = join(folder, "inputs");
+  for (const cid of new Set(job.inputs)) {
+    await writeFile(join(inputs, cid), await content.fetch(cid, signal), { mode: 0o444 });
   }
+  for (const { path, cid } of job.namedInputs ?? []) {
+    // The cluster checks this too, but its answer may come from a dishonest host.
+    if (!isPlainPath(path) || !job.inputs.includes(cid)) {
+      throw new Error(`expected an input and a path inside /inputs, got ${JSON.stringify(path)}`);
+    }
+    await makeFolder(dirname(join(inputs, path)));
+    await link(join(inputs, cid), join(inputs, path));
+  }
+}
+
+/** A result is worth more than its names, which members of earlier releases refuse. */
+async function withNames(
+  submit: (names?: readonly string[]) => Promise<unknown>,
+  paths: readonly string[],
+): Promise<unknown> {
+  if (paths.length === 0 || !resultPaths.safeParse(paths).success) return submit();
+  return submit(paths).catch((error: unknown) => {
+    if (error instanceof RefusedError && [400, 413].includes(error.status)) return submit();
+    throw error;
+  });
 }
 
 type Lease = { onRunning(running: Running): void; isLost(): boolean; end(): void };

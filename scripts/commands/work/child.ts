@@ -12,16 +12,29 @@ export type Spawned = {
   signal(signal: NodeJS.Signals): void;
 };
 
-/** @param env without the job's variables: programs take orders from their environment */
-export function spawned(program: string, args: readonly string[], env: NodeJS.ProcessEnv): Spawned {
+/**
+ * @param env without the job's variables: programs take orders from their environment
+ * @param onOutput gets all output as it comes
+ */
+export function spawned(
+  program: string,
+  args: readonly string[],
+  env: NodeJS.ProcessEnv,
+  onOutput?: (text: string) => void,
+): Spawned {
   // Detached from this terminal: its Ctrl-C is for the worker, which may finish its jobs.
   const child = spawn(program, args, { env, detached: true, stdio: ["ignore", "pipe", "pipe"] });
   let output = Buffer.alloc(0);
   const keep = (chunk: Buffer) => {
     output = Buffer.concat([output, chunk]).subarray(-outputBytesMax);
   };
-  child.stdout.on("data", keep);
-  child.stderr.on("data", keep);
+  for (const stream of [child.stdout, child.stderr]) {
+    const decoder = new TextDecoder();
+    stream.on("data", (chunk: Buffer) => {
+      keep(chunk);
+      onOutput?.(decoder.decode(chunk, { stream: true }));
+    });
+  }
   const ended = new Promise<Ended>((resolve) => {
     child.once("error", ({ message }) => resolve({ exitCode: 127, output: message }));
     child.once("close", (exitCode) => resolve({ exitCode, output: output.toString("utf8") }));

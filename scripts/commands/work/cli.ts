@@ -19,6 +19,7 @@ export type Parsed = {
   readonly wasm: boolean;
   readonly network: boolean;
   readonly shareFailures: boolean;
+  readonly shareOutput: boolean;
   readonly cpu: number;
   readonly memory: number;
   readonly gpuModel?: string;
@@ -85,6 +86,11 @@ function withoutPolicy(): Command {
     .option(
       "--share-failures",
       "sends the output of failed paid jobs to their creators, who then have it for free",
+      false,
+    )
+    .option(
+      "--share-output",
+      "publishes the output of paid jobs while they run; a creator could read the answer and cancel",
       false,
     )
     .option("--cpu <cores>", "that it lends", cores, Math.max(1, availableParallelism() - 1))

@@ -129,6 +129,7 @@ function startContainer(task: Task, { image, volumes, label }: Image): Running {
     "docker",
     [...named, ...bounds, ...given, image, ...command],
     process.env,
+    task.onOutput,
   );
   return {
     ended: ended.then((end) => explained(end, memoryMb)),

@@ -52,6 +52,7 @@ export async function main(args: readonly string[]): Promise<Result> {
     contact,
     say,
     shareFailures: options.shareFailures,
+    shareOutput: options.shareOutput,
     jobsMax: jobs,
     ...interrupts(),
     minReward: options.minReward ?? 0n,

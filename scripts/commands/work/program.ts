@@ -7,12 +7,15 @@ import type { Env } from "../../../node/src/services/sealedEnv.ts";
 export type Task = {
   /** A name that nothing else on this machine has. */
   readonly name: string;
-  readonly description: Omit<Description, "env">;
+  /** `id`: the job's id in the cluster. */
+  readonly description: Omit<Description, "env"> & { readonly id?: string };
   readonly env: Env;
-  /** Contains `inputs/`, with a file for each CID. */
+  /** Contains `inputs/`, with a file for each CID, and a folder for each job that this one waited for. */
   readonly folder: string;
   /** A folder. Its files are the result. */
   readonly output: string;
+  /** Gets what the program prints, as it comes. */
+  readonly onOutput?: (text: string) => void;
 };
 
 export type Ended = {

@@ -31,7 +31,7 @@ export function wasmProgram(content: Content): Program {
   };
 }
 
-function startModule({ description, env, folder, output }: Task): Running {
+function startModule({ description, env, folder, output, onOutput }: Task): Running {
   const { command, requirements } = description;
   const variables = Object.entries(env).map(([name, value]) => `${name}=${value}`);
   const run = { args: command, env: variables, outputMax };
@@ -48,7 +48,7 @@ function startModule({ description, env, folder, output }: Task): Running {
     output,
     `${process.pid}`,
   ];
-  const child = spawned(process.execPath, args, {});
+  const child = spawned(process.execPath, args, {}, onOutput);
   noteProcess({ folder }, child.pid);
   const mbMax = requirements.memoryMb + ownMb;
   const watching = keepWithin(child, mbMax);

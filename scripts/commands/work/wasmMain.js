@@ -4,7 +4,7 @@
  * The module's files are in memory: none of its calls reaches the file system. The files that it leaves in /output are
  * written to disk once it has ended.
  */
-import { mkdir, readdir, readFile, writeFile } from "node:fs/promises";
+import { mkdir, readdir, readFile, stat, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { Worker } from "node:worker_threads";
 import {
@@ -21,11 +21,24 @@ const [folder = "", outputFolder = "", worker = ""] = process.argv.slice(2);
 const end = `process.ppid === ${Number(worker)} || process.kill(process.pid, "SIGKILL")`;
 new Worker(`setInterval(() => ${end}, 1_000)`, { eval: true }).unref();
 const { args, env, outputMax } = JSON.parse(await readFile(join(folder, "task.json"), "utf8"));
-const inputs = new Map();
-for (const name of await readdir(join(folder, "inputs"))) {
-  const bytes = await readFile(join(folder, "inputs", name));
-  inputs.set(name, new File(bytes, { readonly: true }));
+/** By inode, so that a file with two names is in memory once. */
+const loaded = new Map();
+const inputs = await entriesOf(join(folder, "inputs"));
+
+async function entriesOf(path) {
+  const found = new Map();
+  for (const name of await readdir(path)) found.set(name, await entryAt(join(path, name)));
+  return found;
 }
+
+async function entryAt(path) {
+  const stats = await stat(path, { bigint: true });
+  if (stats.isDirectory()) return new Directory(await entriesOf(path));
+  if (!loaded.has(stats.ino))
+    loaded.set(stats.ino, new File(await readFile(path), { readonly: true }));
+  return loaded.get(stats.ino);
+}
+
 const output = new Map();
 const files = [
   new OpenFile(new File([])),

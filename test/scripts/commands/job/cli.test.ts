@@ -1,5 +1,6 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import { parseJobOptions } from "../../../../scripts/commands/job/cli.ts";
+import { startsOf } from "../../../../scripts/commands/job/schedule.ts";
 
 const post = (...options: readonly string[]) =>
   parseJobOptions(["post", "--module", "a.wasm", "--reward", "1", ...options]);
@@ -27,3 +28,15 @@ test.each(["NOT_SET_ANYWHERE", "=value", ""])(
     expect(() => post("--env", text)).toThrow("Expected NAME=VALUE, or the name of a variable");
   },
 );
+
+test("paid runs have a count, and end while members still keep their files", () => {
+  expect(() => post("--every", "night")).toThrow("--every and --times together");
+  expect(() => post("--every", "often", "--times", "2")).toThrow('such as "every night"');
+  expect(() => post("--not-before", "2001-01-01")).toThrow("a time in the future");
+  const starts = (times: string) => {
+    const { task } = post("--every", "night", "--times", times, "--time-zone", "UTC");
+    return task.kind === "series" ? startsOf(task, task.wanted) : [];
+  };
+  expect(starts("3").map((seconds) => seconds % 86_400)).toEqual([10_800, 10_800, 10_800]);
+  expect(() => starts("31")).toThrow("for 30 days");
+});

@@ -1,4 +1,4 @@
-import { readdir, readFile } from "node:fs/promises";
+import { readdir, readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import * as AbiFunction from "ox/AbiFunction";
 import { expect, test } from "vitest";
@@ -63,12 +63,12 @@ test("a creator is told who has the job, what it printed, and until when to look
 });
 
 test("an open job says which workers it no longer waits for", async () => {
-  const open = { ...shown, status: "open", failedBy: ["0xa"] };
+  const open = { ...shown, status: "open", failedBy: ["0xa", "0xb", "0xa", "0xa"] };
   const text = textOf(await look(marketWith(open, null, own), { id: "c1" }));
   expect(text).toContain("open: it waits for a worker other than 0xa, and can be handed in until");
-  const silent = { ...open, lastError: "0xa was silent for 30 s" };
-  const again = textOf(await look(marketWith(silent, null, own), { id: "c1" }));
-  expect(again).toContain("open: it waits for a worker, and can");
+  const postponed = { ...open, isPostponed: true, after: ["c2"], afterState: "confirmed" };
+  const later = textOf(await look(marketWith(postponed, null, own), { id: "c1" }));
+  expect(later).toContain("open: it waits for c2 to be confirmed, and can");
 });
 
 test("a job without a description is not said to wait for a worker", async () => {
@@ -101,4 +101,22 @@ test("the files of a result are what their CIDs say, or are not written", async 
   expect(await readdir(dir)).toEqual([]);
   await look(marketWith(job, null, own), { id: "c1", dir });
   expect(await readFile(join(dir, cid), "utf8")).toBe("7");
+});
+
+test("they get their names, unless that would hide a file, leave the folder or replace another", async () => {
+  const cid = await cidOf(own);
+  const written = async (name: string, dir: string, byCid = false) => {
+    const job = { ...shown, result: [cid], resultNames: [name] };
+    await look(marketWith(job, null, own), { id: "c1", dir, byCid });
+    return readdir(dir, { recursive: true });
+  };
+  const dir = await temporaryDir();
+  for (const _ of ["first", "again"]) expect(await written("a/b", dir)).toEqual(["a", "a/b"]);
+  await writeFile(join(dir, "creator.key"), "mine");
+  await expect(written("creator.key", dir)).rejects.toThrow("holds something else");
+  expect(await readFile(join(dir, "creator.key"), "utf8")).toBe("mine");
+  for (const name of ["../a", ".git/config"]) {
+    expect(await written(name, await temporaryDir())).toEqual([cid]);
+  }
+  expect(await written("a", await temporaryDir(), true)).toEqual([cid]);
 });

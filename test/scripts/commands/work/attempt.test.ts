@@ -1,7 +1,7 @@
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { UnansweredError } from "../../../../node/client/index.ts";
+import { RefusedError, UnansweredError } from "../../../../node/client/index.ts";
 import { description } from "../../../../node/src/services/jobs/schema.ts";
 import { attempt } from "../../../../scripts/commands/work/attempt.ts";
 import type { Market } from "../../../../scripts/commands/work/market.ts";
@@ -83,4 +83,45 @@ test("the output of a failure is shared if the job has no reward, or the worker 
   const shared = ["exit code 1: the answer"];
   expect(await failure({ reward: "0", exitCode: 1 })).toEqual(shared);
   expect(await failure({ reward: "1", exitCode: 1, shareFailures: true })).toEqual(shared);
+});
+
+/** Runs a job for a member of an earlier release, which refuses names. @returns the calls that carried its results */
+async function success(reward: string, options: { readonly shareOutput?: true } = {}) {
+  const asked = { kind: "wasm", module: "a".repeat(32), deadline: 1 };
+  const job = { ...description.parse({ ...asked, requirements: { cpu: 1, memoryMb: 1 } }), reward };
+  const calls: unknown[] = [];
+  const speak = async (route: string, body: { text?: string; names?: string[] }) => {
+    if (route.endsWith("/log")) calls.push(body.text);
+    if (route.endsWith("/complete")) calls.push(body.names ?? "no names");
+    if (body.names === undefined) return { fence: 1, leaseMs: 3_600_000, job, wanted: "run" };
+    const problem = {
+      status: 400,
+      code: "request.invalid",
+      title: "",
+      outcome: "definite",
+    } as const;
+    throw new RefusedError(problem, { outcome: "definite", idempotencyKey: null });
+  };
+  async function start({ output, onOutput }: Task) {
+    await writeFile(join(output, "file"), "");
+    onOutput?.("the answer");
+    const ended = Promise.resolve({ exitCode: 0, output: "the answer" });
+    return { ended, progress: () => 0, pause: async () => undefined, stop: async () => undefined };
+  }
+  const { ended } = attempt("c1", {
+    ...options,
+    market: { speak, address: "0x1", contract: "0x2" } as unknown as Market,
+    content: { fetch: () => expect.unreachable(), keep: async () => "cid" },
+    programs: { wasm: { start } },
+    say: () => undefined,
+  });
+  expect(await ended).toBe("completed");
+  return calls;
+}
+
+test("a paid job's output is followed only if the worker chooses so, and a result counts without names", async () => {
+  const submissions = [["file"], "no names"];
+  expect(await success("1")).toEqual(submissions);
+  expect(await success("1", { shareOutput: true })).toEqual(["the answer", ...submissions]);
+  expect(await success("0")).toEqual(["the answer", ...submissions]);
 });
