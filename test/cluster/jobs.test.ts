@@ -29,6 +29,7 @@ import { guestSocket } from "../../scripts/testbed/cluster/layout.ts";
 import { readRecord } from "../../scripts/testbed/cluster/record.ts";
 import { useCluster } from "../support/cluster.ts";
 import { printsVariables } from "../support/printsVariables.ts";
+import { testWorkflows } from "./jobs/workflows.ts";
 
 type Job = { readonly id: string; readonly status: string };
 type Claimed = { readonly fence: number };
@@ -131,6 +132,8 @@ test("variables are sealed to no key but one that a member vouches for", async (
     `expected the signature of a member of ${market.contract}, got ${stranger.address}'s`,
   );
 });
+
+testWorkflows(cluster);
 
 test("in whichever state a job is left, it ends elsewhere or is refunded, and the contract settles it by proof", async () => {
   const { ann, bob, creator, chain, post, settle } = await openScene();

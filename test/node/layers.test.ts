@@ -23,7 +23,7 @@ const rows: Rows = [
 /** `build` is for people who change the project. The last row is everything outside the scripts. */
 const scriptRows: Rows = [
   ["main"],
-  ["program"],
+  ["program", "examples"],
   ["commands", "build"],
   ["testbed"],
   ["lib"],

@@ -90,7 +90,11 @@ export const lamda: readonly Row[] = [
     const { id, address } = await paidJob();
     await mirrored("jobs", id, { worker: address, reward: `${ether}` });
   }),
-  row("L6", "providers get their jobs over NATS"),
+  row(
+    "L6",
+    "providers get their jobs over NATS",
+    elsewhere("test/cluster/jobs/workflows.ts", "a worker that listens on NATS does a job"),
+  ),
   row("L7", "the two chains are different ones", async () => {
     const [{ address }] = [await doneJob(), await openBook()];
     await soon(() => inBook(address)).toMatchObject({ jobsCompleted: 1n, jobsFailed: 1n });

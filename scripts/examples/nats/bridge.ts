@@ -1,0 +1,43 @@
+/**
+ * Brings container jobs to workers that listen on NATS: `bridge.ts MEMBER NATS_URL [KEY_FILE]`.
+ *
+ * To the cluster the bridge is the worker: it has the key, claims jobs, keeps their leases and submits their results.
+ */
+import { contentOf } from "../../commands/work/content.ts";
+import { openMarket } from "../../commands/work/market.ts";
+import { work } from "../../commands/work/worker.ts";
+import { keyIn } from "../../lib/key.ts";
+import { complain, say } from "../../lib/terminal.ts";
+import { natsProgram } from "./program.ts";
+
+const [member = "", server = "", keyFile = "worker.key"] = process.argv.slice(2);
+if (!URL.canParse(member) || URL.parse(server)?.protocol !== "nats:") {
+  complain("expected: bridge.ts http://127.0.0.1:8081 nats://127.0.0.1:4222 [worker.key]");
+  process.exit(2);
+}
+
+/** Change this to what the workers behind the bridge have. */
+const machine = { cpu: 4, memoryMb: 8_192, gpuModel: null, vramMb: 0, network: false };
+
+const market = await openMarket({
+  members: [member],
+  signer: await keyIn(keyFile),
+  contract: null,
+});
+const subject = `jobs.dispatch.${market.address}`;
+const leaving = new AbortController();
+for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => leaving.abort());
+say(`jobs go to ${subject}`);
+await work({
+  market,
+  content: contentOf(market),
+  programs: { docker: natsProgram(server, subject) },
+  capabilities: { ...machine, docker: true, wasm: false },
+  contact: null,
+  minReward: 0n,
+  policy: null,
+  jobsMax: null,
+  finishing: leaving.signal,
+  leaving: leaving.signal,
+  say,
+});

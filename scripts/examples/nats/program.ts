@@ -1,0 +1,50 @@
+/**
+ * Has a job done by a worker that listens on NATS. That worker gets `{jobId, dockerImage, inputFileCID}` and more,
+ * fetches the inputs from `/ipfs/CID` at any member, and replies `{exitCode, output, files}`, with each file in base64.
+ */
+import { writeFile } from "node:fs/promises";
+import { dirname, join } from "node:path";
+import { z } from "zod";
+import { makeFolder } from "../../../node/src/folder.ts";
+import { resultPaths } from "../../../node/src/services/jobs/resultNames.ts";
+import type { Ended, Program, Task } from "../../commands/work/program.ts";
+import { reasonOf } from "../../lib/failure.ts";
+import { request } from "./request.ts";
+
+const reply = z.object({
+  exitCode: z.int().default(0),
+  output: z.string().default(""),
+  files: z.record(z.string(), z.base64()).default({}),
+});
+
+/** NATS does not say when a worker dies, so a job fails after this time. */
+const replyMsMax = 3_600_000;
+
+export function natsProgram(server: string, subject: string): Program {
+  async function run({ description, env, output }: Task, signal: AbortSignal): Promise<Ended> {
+    const { id: jobId, image: dockerImage, inputs, command } = description;
+    if (Object.keys(env).length > 0) throw new Error("secret variables are not sent over NATS");
+    const message = { jobId, dockerImage, inputFileCID: inputs[0] ?? "", inputs, command };
+    const answer = await request(server, subject, JSON.stringify(message), signal);
+    const { files, ...ended } = reply.parse(JSON.parse(answer));
+    for (const path of resultPaths.parse(Object.keys(files))) {
+      await makeFolder(dirname(join(output, path)));
+      await writeFile(join(output, path), files[path] ?? "", "base64");
+    }
+    return { exitCode: ended.exitCode, output: ended.output.slice(-65_536) };
+  }
+
+  return {
+    async start(task) {
+      const stopping = new AbortController();
+      const signal = AbortSignal.any([stopping.signal, AbortSignal.timeout(replyMsMax)]);
+      return {
+        ended: run(task, signal).catch((error) => ({ exitCode: 1, output: reasonOf(error) })),
+        progress: () => undefined,
+        // The message has no word for a pause.
+        pause: async () => undefined,
+        stop: async () => stopping.abort(),
+      };
+    },
+  };
+}

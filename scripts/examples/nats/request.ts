@@ -1,0 +1,45 @@
+/** One request over NATS's text protocol, on a connection of its own. It speaks no TLS. */
+import { randomUUID } from "node:crypto";
+import { connect } from "node:net";
+
+/**
+ * @param server such as nats://user:password@localhost:4222
+ * @returns the first reply
+ * @throws Error if the server refuses or goes away, or nobody has subscribed to the subject
+ */
+export async function request(
+  server: string,
+  subject: string,
+  text: string,
+  signal: AbortSignal,
+): Promise<string> {
+  const { hostname, port, username, password } = new URL(server);
+  const socket = connect({ host: hostname, port: Number(port || 4222), signal });
+  const inbox = `_INBOX.${randomUUID()}`;
+  const [user, pass] = [username, password].map(decodeURIComponent);
+  // With the last two, the server answers by a message of headers alone if nobody has subscribed.
+  const options = { user, pass, verbose: false, headers: true, no_responders: true };
+  socket.write(`CONNECT ${JSON.stringify(options)}\r\nSUB ${inbox} 1\r\n`);
+  socket.write(`PUB ${subject} ${inbox} ${Buffer.byteLength(text)}\r\n${text}\r\n`);
+  let unread = Buffer.alloc(0);
+  // Leaving the loop closes the connection.
+  for await (const chunk of socket) {
+    unread = Buffer.concat([unread, chunk]);
+    for (let end = unread.indexOf("\r\n"); end >= 0; end = unread.indexOf("\r\n")) {
+      const [verb, ...words] = unread.toString("utf8", 0, end).split(" ");
+      const rest = unread.subarray(end + 2);
+      if (verb === "MSG" || verb === "HMSG") {
+        const length = Number(words.at(-1));
+        if (rest.length < length) break;
+        if (verb === "HMSG" && rest.toString("utf8", 0, 12) === "NATS/1.0 503") {
+          throw new Error(`nobody has subscribed to ${subject}`);
+        }
+        return rest.toString("utf8", verb === "HMSG" ? Number(words.at(-2)) : 0, length);
+      }
+      if (verb === "-ERR") throw new Error(`NATS refuses: ${words.join(" ")}`);
+      if (verb === "PING") socket.write("PONG\r\n");
+      unread = rest;
+    }
+  }
+  throw new Error("NATS closed the connection");
+}
