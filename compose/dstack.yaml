@@ -69,6 +69,8 @@ services:
       SHARED_PORTS: ""
       SHARED_PORTS_NETWORK: ""
       SHARED_PORTS_FILE: ""
+      # Ports that deployments may have in front of their replicas. They are published as well.
+      FRONT_PORTS: ""
       # A contract that is told how workers did, and endpoints of its chain where that is another one.
       REPUTATION_BOOK: ""
       REPUTATION_RPC_URLS: ""

@@ -16,7 +16,9 @@ import {
 } from "./placeholders.ts";
 import { keysNeeded, readRpcKeys, rpcUrls, withKeys } from "./rpcUrls.ts";
 import {
+  frontPortsMax,
   readLoopbackNetwork,
+  readPortRange,
   readSharedPorts,
   type SharedPort,
   sharedPortsMax,
@@ -82,6 +84,8 @@ export type Config = {
   readonly sharedPortsNetwork: string;
   /** A file that tells those programs this member's slot and names; null for none. */
   readonly sharedPortsFile: string | null;
+  /** Ports that deployments may have in front of their replicas, both ends included; null for none. */
+  readonly frontPorts: { readonly first: number; readonly last: number } | null;
   readonly dataDir: string;
   /** A file; undefined for Intel's root. */
   readonly attestationRoot: string | undefined;
@@ -205,6 +209,10 @@ const schema = z.object({
     readLoopbackNetwork,
   ).default("127.77.0"),
   SHARED_PORTS_FILE: text("a file's path", (value) => value).optional(),
+  FRONT_PORTS: text(
+    `a range of at most ${frontPortsMax} ports, such as 9000-9009`,
+    readPortRange,
+  ).optional(),
   DATA_DIR: text("a directory's path", (value) => value).default("data"),
   ATTESTATION_ROOT: text("a file's path", (value) => value).optional(),
   PCCS_URL: url("an http URL", readUrl).default("https://pccs.phala.network"),
@@ -336,6 +344,7 @@ function configOf(variables: Variables): Config {
     sharedPorts: variables.SHARED_PORTS,
     sharedPortsNetwork: variables.SHARED_PORTS_NETWORK,
     sharedPortsFile: variables.SHARED_PORTS_FILE ?? null,
+    frontPorts: variables.FRONT_PORTS ?? null,
     dataDir: variables.DATA_DIR,
     attestationRoot: variables.ATTESTATION_ROOT,
     pccsUrl: variables.PCCS_URL,

@@ -10,7 +10,33 @@ export function disagreements(schema: Schema, set: Environment): string[] {
     const least = `at least three times HEARTBEAT_MS, ${3 * beats.HEARTBEAT_MS}`;
     problems.push(`SUSPECT_AFTER_MS: expected ${least}, got ${beats.SUSPECT_AFTER_MS}`);
   }
-  return [...problems, ...rpcDisagreements(schema, set), ...tlsDisagreements(schema, set)];
+  return [
+    ...problems,
+    ...rpcDisagreements(schema, set),
+    ...tlsDisagreements(schema, set),
+    ...portDisagreements(schema, set),
+  ];
+}
+
+/** A front on the port of a program that is away would get that program's connections. */
+function portDisagreements(schema: Schema, set: Environment): string[] {
+  const names = {
+    FRONT_PORTS: true,
+    SHARED_PORTS: true,
+    HTTP_PORT: true,
+    PEER_PORT: true,
+  } as const;
+  const ports = schema.pick(names).safeParse(set).data;
+  if (ports?.FRONT_PORTS === undefined) return [];
+  const { first, last } = ports.FRONT_PORTS;
+  const shared = ports.SHARED_PORTS.flatMap(({ port, targetPort }) => [port, targetPort]);
+  const taken = [ports.HTTP_PORT, ports.PEER_PORT, ...shared].find(
+    (port) => port >= first && port <= last,
+  );
+  if (taken === undefined) return [];
+  return [
+    `FRONT_PORTS: expected none of HTTP_PORT, PEER_PORT and SHARED_PORTS among them, got ${taken}`,
+  ];
 }
 
 function rpcDisagreements(schema: Schema, set: Environment): string[] {

@@ -36,6 +36,22 @@ export function readLoopbackNetwork(value: string): string | undefined {
   return isOne && !["127.0.0", "127.255.255"].includes(value) ? value : undefined;
 }
 
+export const frontPortsMax = 100;
+
+export function readPortRange(value: string): { first: number; last: number } | undefined {
+  const [, from, to = from] = /^([0-9]{1,5})(?:-([0-9]{1,5}))?$/.exec(value) ?? [];
+  const [first, last] = [Number(from), Number(to)];
+  const isOne = isPort(first) && isPort(last) && last >= first && last - first < frontPortsMax;
+  return isOne ? { first, last } : undefined;
+}
+
+export function hasStreams(config: {
+  readonly sharedPorts: readonly SharedPort[];
+  readonly frontPorts: object | null;
+}): boolean {
+  return config.sharedPorts.length > 0 || config.frontPorts !== null;
+}
+
 function isPort(port: number): boolean {
   return port >= 1 && port <= 65_535;
 }

@@ -1,4 +1,5 @@
-import { type HttpServer, startHttp } from "../http/server.ts";
+import { hasStreams } from "../config/sharedPorts.ts";
+import { type HttpServer, httpLimits, startHttp } from "../http/server.ts";
 import type { ServerTls } from "../http/tls.ts";
 import { createService } from "../runtime/calls/answers.ts";
 import type { Service } from "../runtime/service.ts";
@@ -9,6 +10,8 @@ import { admitWorkload, attestTo } from "./attestation.ts";
 import type { NodeParts } from "./nodeParts.ts";
 
 const drainMs = 1_500;
+/** The gateway's connections to a CVM are also those of streams, so clients get only half. */
+const limitsBesideStreams = { ...httpLimits, gatewayConnectionsMax: 1_000 };
 
 /** The service for clients, and the server that provides it. */
 export type Clients = { readonly service: Service; readonly http: HttpServer };
@@ -41,6 +44,7 @@ export async function serveClients(parts: NodeParts, tls: ServerTls | null): Pro
     host: config.httpHost,
     port: config.httpPort,
     isBehindGateway: config.isBehindGateway,
+    limits: hasStreams(config) ? limitsBesideStreams : httpLimits,
     origins: config.corsOrigins,
     rateLimit: config.rateLimit,
     trustedProxies: config.trustedProxies,

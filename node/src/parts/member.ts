@@ -96,6 +96,7 @@ export function placeForServices(
     chain: { chainId, contract, confirmations: config.confirmations },
     dependsOn: nodeState.dependencies.add,
     serve: http.answer,
+    streams: () => nodeState.streams,
     catchUp: () => service.query("linearizable", () => undefined),
     carryOut: (request) => service.command(request, true),
     dataDir: config.dataDir,

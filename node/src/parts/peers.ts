@@ -1,4 +1,5 @@
 import type { ClusterChain } from "../chain/chain.ts";
+import { hasStreams } from "../config/sharedPorts.ts";
 import type { Member } from "../runtime/member.ts";
 import type { Peers } from "../runtime/ports.ts";
 import { sha256Chain } from "../storage/digest.ts";
@@ -17,7 +18,7 @@ export async function meetPeers(
 ): Promise<Peers> {
   const { config, identity, log, metrics } = parts;
   // Loaded first: the peers' events must not come before the caller has the peers.
-  const streams = config.sharedPorts.length > 0 ? await import("./streams.ts") : null;
+  const streams = hasStreams(config) ? await import("./streams.ts") : null;
   const peers = await openPeers({
     identity,
     cluster: { chainId, contract },

@@ -1,21 +1,29 @@
-/** Connects streams to this node's member. Loaded only if the configuration shares a port. */
+/** Connects streams to this node's member. Loaded only if the configuration has shared ports or fronts. */
 import type { BootKey, MemberId } from "../consensus/state/ids.ts";
 import { validBoot } from "../consensus/state/membership.ts";
 import type { Replica } from "../consensus/state/replica.ts";
 import { memberOf } from "../consensus/state/roster.ts";
 import type { Member } from "../runtime/member.ts";
 import type { StreamAccess } from "../transport/peers.ts";
+import { createEntrances } from "../transport/streams/entrances.ts";
 import { sharePorts } from "../transport/streams/sharedPorts.ts";
 import { createStreams } from "../transport/streams/streams.ts";
 import type { NodeParts } from "./nodeParts.ts";
 
 export function startStreams(parts: NodeParts, member: Member, access: StreamAccess): void {
-  const { config, identity, metrics, signal } = parts;
+  const { config, identity, metrics, nodeState, signal } = parts;
   const { replica } = member.runner;
   const self = replica().setup.self.member;
   const bootOf = (id: MemberId) => bootForStreams(replica(), id);
   const streams = createStreams({ identity, self, access, bootOf, count: metrics.count });
   signal.addEventListener("abort", streams.close, { once: true });
+  const { failed } = access.rejections;
+  nodeState.streams = {
+    host: config.httpHost,
+    offer: streams.offer,
+    createEntrances: () => createEntrances(streams, failed),
+  };
+  if (config.sharedPorts.length === 0) return;
   void sharePorts({
     ports: config.sharedPorts,
     network: config.sharedPortsNetwork,
@@ -23,7 +31,7 @@ export function startStreams(parts: NodeParts, member: Member, access: StreamAcc
     self,
     members: () => replica().view?.roster.members ?? [],
     streams,
-    failed: access.rejections.failed,
+    failed,
     signal,
   });
 }

@@ -1,5 +1,6 @@
 /** The state of a node: what it knows about itself so far, and what it waits for. */
 import type { BootKey, MemberId } from "../consensus/state/ids.ts";
+import type { MemberStreams } from "../framework/streams.ts";
 import type { Verdicts } from "./attestation.ts";
 import { CallError } from "./calls/calls.ts";
 import type { Mandates } from "./contract/mandates.ts";
@@ -35,6 +36,8 @@ export type NodeState = {
   member: Member | null;
   /** The interface for services. Available as soon as the member is. */
   here: MemberServices | null;
+  /** null until there are peers, and on a node that shares no port. */
+  streams: MemberStreams | null;
   /** The results of attesting other boots. */
   verdicts: Pick<Verdicts, "of"> | null;
   /** How the latest mandates began. */
@@ -65,6 +68,7 @@ export function newNodeState(
     dependencies: createDependencies(count),
     member: null,
     here: null,
+    streams: null,
     verdicts: null,
     mandates: null,
     waitingFor: "the guest agent",

@@ -21,6 +21,8 @@ export type Outside = {
   readonly capacity: "open" | "sealed";
   /** The memory that it lends to deployments; null for most of the machine's. */
   readonly capacityMemoryMb: number | null;
+  /** Ports at which this member may listen in front of deployments. */
+  readonly frontPorts: { readonly first: number; readonly last: number } | null;
   /** A contract that stores workers' reputations. */
   readonly reputationBook: ReputationBook | null;
 };
@@ -32,6 +34,7 @@ export const nothingOutside: Outside = {
   dockerSocket: null,
   capacity: "open",
   capacityMemoryMb: null,
+  frontPorts: null,
 };
 
 type BuiltIn = {
@@ -55,10 +58,11 @@ const builtIn: Readonly<Record<string, BuiltIn>> = {
     },
   },
   deployments: {
-    async load({ dockerSocket, capacity, capacityMemoryMb: memoryMb }) {
+    async load({ dockerSocket, frontPorts, capacity, capacityMemoryMb: memoryMb }) {
       const { deployments, deploymentsOn } = await import("./deployments/index.ts");
-      if (dockerSocket === null) return deployments;
-      return deploymentsOn({ socket: dockerSocket, isSealed: capacity === "sealed", memoryMb });
+      if (dockerSocket === null && frontPorts === null) return deployments;
+      const own = { socket: dockerSocket, isSealed: capacity === "sealed", memoryMb };
+      return deploymentsOn(own, frontPorts);
     },
   },
   governance: {

@@ -34,6 +34,8 @@ export type Given = {
   readonly name?: string;
   readonly replicas?: number;
   readonly port?: readonly Port[];
+  readonly front?: readonly Front[];
+  readonly uses?: readonly string[];
   readonly env?: Env;
   readonly secret?: Env;
   readonly health?: object;
@@ -51,6 +53,7 @@ export type Given = {
   readonly restart?: string;
   readonly registryAuth?: Login;
 };
+type Front = { readonly port: number; readonly at: number };
 type Volume = { readonly name: string; readonly path: string };
 export type Port = { readonly port: number; readonly published: number | null };
 
@@ -70,6 +73,16 @@ export function withSpec(command: Command): Command {
     )
     .option("--replicas <count>", "how many of them", (text) => wholeNumber(text, 0, 100))
     .option("--port <port>", "such as 8000, or 8080:8000 for 8080 at each member; repeatable", port)
+    .option(
+      "--front <at:port>",
+      "9000:8000: port 9000 of every member leads to a healthy replica's 8000; repeatable",
+      front,
+    )
+    .option(
+      "--uses <name>",
+      "a deployment whose front it reaches as NAME.cluster; repeatable",
+      listed,
+    )
     .option("--env <name=value>", "a variable; a name alone: as it is set here; repeatable", vars)
     .option("--secret <name=value>", "likewise, and nobody but members can read it", vars)
     .option(
@@ -145,6 +158,7 @@ function withOptions(
     ...before,
     ...withoutUndefined({ image, name, replicas, env, health, egress, writable, command }),
     ...withoutUndefined({ ports: port, capabilities: capability, entrypoint, executable, volumes }),
+    ...withoutUndefined({ front: given.front, uses: given.uses }),
     ...group("resources", before.resources, withoutUndefined({ cpu, memoryMb: memory })),
     ...group("policy", before.policy, withoutUndefined({ atMostOnce, restart, stopGraceMs })),
   };
@@ -195,6 +209,12 @@ function volume(text: string, before: readonly Volume[] = []): readonly Volume[]
   throw new InvalidArgumentError(
     "Expected a name and a folder, such as data:/var/lib/db. A member's own folders cannot be mounted.",
   );
+}
+
+function front(text: string, before: readonly Front[] = []): readonly Front[] {
+  const [, at, port] = /^(\d+):(\d+)$/.exec(text) ?? [];
+  if (at === undefined) throw new InvalidArgumentError("Expected such as 9000:8000.");
+  return [...before, { port: Number(port), at: Number(at) }];
 }
 
 const port = (text: string, before: readonly Port[] = []) => [...before, readPort(text)];

@@ -120,8 +120,9 @@ export function appComposeOf(template: Uint8Array, values: ClusterValues): strin
   const content = parseAppCompose(template);
   const { docker_compose_file: before } = content;
   const text = Object.entries(values).reduce(withValue, String(before));
-  const { DOCKER_SOCKET: socket = "" } = values;
-  const docker_compose_file = socket === "" ? text : withEngine(text);
+  const { DOCKER_SOCKET: socket = "", FRONT_PORTS: fronts = "" } = values;
+  const published = fronts === "" ? text : withPorts(text, fronts);
+  const docker_compose_file = socket === "" ? published : withEngine(published);
   return textOf({ ...content, docker_compose_file });
 }
 
@@ -140,6 +141,10 @@ export function withComposeFile(
  */
 function withEngine(composeFile: string): string {
   return composeFile.replace(/^( +)# (- \/var\/run\/docker\.sock:)/m, "$1$2");
+}
+
+function withPorts(composeFile: string, range: string): string {
+  return composeFile.replace(/^( +ports: \[.*)\]$/m, `$1, "${range}:${range}"]`);
 }
 
 function withValue(composeFile: string, [name, value]: readonly [string, string]): string {

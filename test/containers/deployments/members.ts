@@ -17,6 +17,8 @@ export type Shown = ReturnType<typeof viewOf>;
 export type Members = {
   readonly cluster: Cluster;
   readonly dataDir: string;
+  /** The only one of FRONT_PORTS. */
+  readonly frontPort: number;
   /** Calls any member that answers. @throws Error if the call is refused */
   ask<Answer>(method: string, path: string, body?: object): Promise<Answer>;
   show(name: string): Promise<Shown>;
@@ -31,8 +33,10 @@ export async function openMembers(
 ): Promise<Members> {
   const dataDir = await mkdtemp(join(tmpdir(), "cluster-"));
   const basePort = await findBasePort(3);
+  const frontPort = basePort + 500;
   const cluster = await startCluster({
     dataDir,
+    nodeEnvironment: { FRONT_PORTS: String(frontPort) },
     nodeCount: 3,
     basePort,
     adaptNode(number, { env, ...command }) {
@@ -58,6 +62,7 @@ export async function openMembers(
   return {
     cluster,
     dataDir,
+    frontPort,
     ask,
     show,
     async untilHealthy(name, count) {

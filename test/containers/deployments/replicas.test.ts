@@ -27,11 +27,13 @@ const spec = (version: string) => ({
   image,
   replicas: 3,
   ports: [{ port: 8000 }],
+  front: [{ port: 8000, at: members.frontPort }],
   env: { VERSION: version },
   health,
   resources: { cpu: 0.1, memoryMb: 32 },
 });
 const answerOf = async (url: string) => (await fetch(url)).text();
+const frontUrl = () => `http://127.0.0.1:${members.frontPort}`;
 
 beforeAll(async () => {
   const dockerfile = `FROM debian:bookworm-slim
@@ -77,6 +79,18 @@ test("three replicas of an image that was built here answer at three members", a
   strangers = [...strangers, await startStranger(`dstack-cluster.node=${node}`)];
 });
 
+test("a replica without ports reaches another deployment by its name", async () => {
+  await expect.poll(() => answerOf(frontUrl()), patience).toBe("1");
+  const name = unique("caller");
+  const connect = `until exec 3<>/dev/tcp/${web}.cluster/${members.frontPort}; do sleep 1; done`;
+  const script = `${connect}; printf 'GET / HTTP/1.0\\r\\n\\r\\n' >&3; exit $(tail -n 1 <&3)0`;
+  const task = { command: ["bash", "-c", script], policy: { restart: "never" } };
+  await members.ask("POST", "/deploy", { name, image, uses: [web], ...task });
+  const exitCode = async () => (await members.show(name)).replicas[0]?.exitCode;
+  await expect.poll(exitCode, patience).toBe(10);
+  await members.ask("DELETE", `/api/v1/deployments/${name}`);
+});
+
 test("clients see no failed request while all replicas are replaced", async () => {
   let [isOver, urls] = [false, (await members.show(web)).urls];
   const asking = async () => {
@@ -95,6 +109,7 @@ test("clients see no failed request while all replicas are replaced", async () =
     }
   };
   const clients = [asking(), calling(), calling(), calling(`http://127.0.0.1:${port}`)];
+  clients.push(calling(frontUrl()));
   await members.ask("PUT", `/api/v1/deployments/${web}`, spec("2"));
   await members.untilHealthy(web, 3);
   await expect.poll(() => versions.has("2")).toBe(true);
@@ -142,6 +157,8 @@ test("a member that is killed is replaced, and has no third copy when it is back
   const isLost = async () => (await members.show(web)).replicas.map(({ state }) => state);
   await expect.poll(isLost, patience).toContain("lost");
   await expect.poll(async () => (await members.show(web)).healthy, patience).toBe(3);
+  // On one machine, another member takes the front over if the lost one had it.
+  await expect.poll(() => answerOf(frontUrl()), patience).toBe("2");
   await cluster.restart(2);
   await cluster.waitUntilServing(60_000);
   const { urls } = await members.untilHealthy(web, 3);

@@ -105,6 +105,8 @@ const template = {
   ports: listed(z.strictObject({ port, published: port.nullable().default(null) }), 16).default([]),
   /** Whether it may open connections to the outside. */
   egress: z.boolean().default(false),
+  /** Deployments that it connects to: `NAME.cluster` leads to its member's fronts. */
+  uses: listed(deploymentName, 16).optional(),
   resources: z
     .strictObject({
       cpu: z.number().min(0.01).max(1_024).default(0.5),
@@ -126,6 +128,8 @@ export type Template = z.output<typeof templateOf>;
 const fields = z.strictObject({
   replicas: z.int().min(0).max(100).default(1),
   ...template,
+  /** Every member listens at `at`, and passes connections to `port` of a healthy replica. */
+  front: listed(z.strictObject({ port, at: port }), 16).optional(),
   /** A login at the image's registry, which only members can read. A new one replaces no replicas. */
   registryAuth: sealedBy("deploy --registry-auth").nullable().default(null),
   constraints: z
@@ -207,6 +211,11 @@ function requirePossible(wanted: DeploymentSpec, { addIssue }: z.RefinementCtx):
   if (new Set(published).size < published.length || new Set(own).size < own.length) {
     refuse("ports", "expected each port once");
   }
+  const { front = [] } = wanted;
+  if (new Set(front.map(({ at }) => at)).size < front.length)
+    refuse("front", "expected each `at` once");
+  if (front.some((each) => !own.includes(each.port)))
+    refuse("front", "expected each `port` among the ports");
   if (health !== null && health.kind !== "exec" && !own.includes(health.port)) {
     refuse("health.port", "expected one of the ports");
   }

@@ -1,21 +1,9 @@
 /** The ports at which connections enter streams. */
 import { createServer, type Server } from "node:net";
+import type { Address, Entrance, Entrances } from "../../framework/streams.ts";
 import type { Rejections } from "../rejections.ts";
 import { reset } from "./ends.ts";
-import type { Address, Route, Streams } from "./streams.ts";
-
-export type Entrance = Address & {
-  readonly name: string;
-  /** Asked for each connection: where it may go, the best first. */
-  routes(): readonly Route[];
-  /** A connection without traffic is reset after this time. Unset: never. */
-  readonly idleMsMax?: number;
-};
-
-export type Entrances = {
-  /** Listens at these and closes the others, whose streams go on. Addresses that were taken are tried again. */
-  set(wanted: readonly Entrance[]): Promise<void>;
-};
+import type { Streams } from "./streams.ts";
 
 export function createEntrances(
   streams: Pick<Streams, "pass">,

@@ -9,7 +9,8 @@
  */
 import { connect, type Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
-import type { Boot, BootKey, MemberId } from "../../consensus/state/ids.ts";
+import { type Boot, type BootKey, type MemberId, memberId } from "../../consensus/state/ids.ts";
+import type { Address, Find, Route } from "../../framework/streams.ts";
 import type { Count } from "../../runtime/ports.ts";
 import type { BootIdentity } from "../identity.ts";
 import type { Limits } from "../limits.ts";
@@ -18,12 +19,6 @@ import { type Answer, accepted, createDial, type Refusal } from "./dial.ts";
 import { type End, memberEnd, plainEnd, readLine, reset } from "./ends.ts";
 import { createOpenStreams } from "./openStreams.ts";
 import { createPacer, relay } from "./relay.ts";
-
-export type Address = { readonly host: string; readonly port: number };
-/** `target` says which of the things under one name is meant: printable ASCII, at most 128 characters. */
-export type Route = { readonly member: MemberId; readonly target: string };
-/** Returns where a target listens at this member; null if it is not here. */
-export type Find = (target: string) => Promise<Address | null> | Address | null;
 
 export type Streams = {
   /** Lets members open streams to this name here. Names have no spaces, and each has its own bounds and metrics. */
@@ -87,7 +82,9 @@ export function createStreams(options: StreamsOptions): Streams {
 
   async function reach(name: string, { member, target }: Route): Promise<Far | Refusal> {
     const found =
-      member === self ? await exitFor(name, target) : await dial(member, `${name} ${target}`);
+      member === self
+        ? await exitFor(name, target)
+        : await dial(memberId(member), `${name} ${target}`);
     if (typeof found === "string") return found;
     return "boot" in found
       ? { end: memberEnd(found.socket), boot: found.boot }

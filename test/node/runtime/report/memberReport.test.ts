@@ -100,6 +100,7 @@ function stationWith(known: NodeState["verdicts"]): NodeState {
     attestation: null,
     stopping: false,
     here: null,
+    streams: null,
   };
 }
 

@@ -70,6 +70,7 @@ function stationWith(
     version: "0.1.0",
     startedMs: 0,
     here: null,
+    streams: null,
     identity: { wallet: addressIn(0), instanceId: "ab" },
     chain: {
       id: 31_337,

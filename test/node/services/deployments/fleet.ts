@@ -46,8 +46,8 @@ const operator = service("operator", { strategies }).command(
   (c) => c.strategies.set(c.body),
 );
 
-export function createFleet() {
-  const cluster = inMemory([deployments, chain, operator]);
+export function createFleet(definition = deployments) {
+  const cluster = inMemory([definition, chain, operator]);
   const { members } = cluster.cluster;
   const beats = new Map<string, string>();
 

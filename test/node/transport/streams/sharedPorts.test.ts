@@ -1,5 +1,10 @@
 import { expect, test } from "vitest";
-import { readLoopbackNetwork, readSharedPorts } from "../../../../node/src/config/sharedPorts.ts";
+import { readConfig } from "../../../../node/src/config/config.ts";
+import {
+  readLoopbackNetwork,
+  readPortRange,
+  readSharedPorts,
+} from "../../../../node/src/config/sharedPorts.ts";
 import { memberVariables } from "../../../../node/src/transport/streams/sharedPorts.ts";
 
 test("a shared port leads to the same port, another one, or one for each slot", () => {
@@ -21,6 +26,17 @@ test.each([
 test("entrances are on loopback, and never where exits are", () => {
   const values = ["127.77.0", "0.0.0", "10.0.0", "127.0.0", "127.00.0", "127.256.0", "127.1.1.1"];
   expect(values.filter(readLoopbackNetwork)).toEqual(["127.77.0"]);
+});
+
+test("fronts have a range of ports, without those of the node and of shared programs", () => {
+  const values = ["9000", "9000-9099", "9000-9100", "9001-9000", "0-5", "65535-65536", "9000,9001"];
+  expect(values.filter(readPortRange)).toEqual(["9000", "9000-9099"]);
+  const problemsOf = (FRONT_PORTS: string) => {
+    const read = readConfig({ FRONT_PORTS, SHARED_PORTS: "db:5432=6432" });
+    return read.ok ? [] : read.problems.filter((problem) => problem.startsWith("FRONT_PORTS"));
+  };
+  const ranges = ["9000-9009", "8080", "9000-9099", "5432", "6400-6499"];
+  expect(ranges.map((range) => problemsOf(range).length)).toEqual([0, 1, 1, 1, 1]);
 });
 
 test("a program is told a name only if /etc/hosts has it for every slot", () => {

@@ -3,8 +3,9 @@ import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { onTestFinished } from "vitest";
 import type { BootKey, MemberId } from "../../../../node/src/consensus/state/ids.ts";
+import type { Route } from "../../../../node/src/framework/streams.ts";
 import type { Limits } from "../../../../node/src/transport/limits.ts";
-import { createStreams, type Route } from "../../../../node/src/transport/streams/streams.ts";
+import { createStreams } from "../../../../node/src/transport/streams/streams.ts";
 import { alice, bob, introduce, startPeer } from "../support.ts";
 
 /** @returns the port of a server that is closed when the test ends */

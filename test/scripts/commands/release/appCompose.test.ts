@@ -100,6 +100,12 @@ test("the engine's socket is mounted for nodes that run deployments, and for no 
   expect(volumesOf({ ...cluster, DOCKER_SOCKET: socket })).toContain(`${socket}:${socket}`);
 });
 
+test("the ports in front of deployments are published", () => {
+  const file = appComposeOf(bytes(template), { ...cluster, FRONT_PORTS: "9000-9009" });
+  const { ports } = parse(read(file).docker_compose_file).services.node;
+  expect(ports).toEqual(["8080:8080", "8181:8181", "9000-9009:9000-9009"]);
+});
+
 test("neither the order of the values nor a default that is given changes the file", () => {
   const { RPC_URLS, CONTRACT_ADDRESS } = cluster;
   const others = { COLD_START: "all", CONTRACT_ADDRESS, RPC_QUORUM: "", RPC_URLS };

@@ -82,6 +82,9 @@ export function containerFor(replica: Replica): object {
       PortBindings: Object.fromEntries(published),
       // The engine's resolver would send queries to the outside for the container.
       ...(network === null || template.egress ? {} : { Dns: ["127.0.0.1"] }),
+      ...(template.uses && {
+        ExtraHosts: template.uses.map((name) => `${name}.cluster:host-gateway`),
+      }),
       Tmpfs: inMemory(replica, resources.memoryMb),
       Mounts: [
         { Type: "bind", Source: socketFolder, Target: socketMount, ReadOnly: true },

@@ -169,7 +169,9 @@ export async function makeContainer(workloadHost: WorkloadHost, making: Making):
     },
     socketFolder: machine.seen(folder),
     network:
-      template.ports.length === 0 && !template.egress ? null : await networks.forWorkload(template),
+      template.ports.length === 0 && !template.egress && !template.uses?.length
+        ? null
+        : await networks.forWorkload(template),
     publishedAt: machine.publishedAt,
   });
   return createNamed(workloadHost, place.replace("/", "-"), body).catch(

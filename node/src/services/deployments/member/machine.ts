@@ -28,7 +28,11 @@ export type Own = {
 
 type Inspected = {
   readonly Image: string;
-  readonly Config: { readonly User: string };
+  readonly Config: {
+    readonly User: string;
+    readonly Env: readonly string[] | null;
+    readonly Labels: Readonly<Record<string, string>> | null;
+  };
   readonly HostConfig: {
     readonly CapAdd: readonly string[] | null;
     readonly GroupAdd: readonly string[] | null;
@@ -40,6 +44,7 @@ type Inspected = {
 };
 
 const here = "127.0.0.1";
+const projectLabel = "com.docker.compose.project";
 
 /** @param endpoint this member's URL for clients. If only this machine reaches it, the same holds for its workloads */
 export async function machineOf(engine: Engine, endpoint: string): Promise<Machine> {
@@ -47,11 +52,8 @@ export async function machineOf(engine: Engine, endpoint: string): Promise<Machi
   const everywhere = isLocal ? here : "0.0.0.0";
   const id = await ownId();
   // null if the container belongs to another engine, and this one runs inside it.
-  const own =
-    id === null
-      ? null
-      : await engine.json<Inspected>("GET", `/containers/${id}/json`).catch(unless(404));
-  if (own === null) {
+  const holder = id === null ? null : await inspect(engine, id);
+  if (id === null || holder === null) {
     return {
       publishedAt: [everywhere],
       reached: { at: 0, host: here },
@@ -59,7 +61,10 @@ export async function machineOf(engine: Engine, endpoint: string): Promise<Machi
       seen: resolve,
     };
   }
-  const gateway = Object.values(own.NetworkSettings.Networks).find(({ Gateway }) => Gateway !== "");
+  const own = await nodeAmong(engine, id, holder);
+  const gateway = Object.values(holder.NetworkSettings.Networks).find(
+    ({ Gateway }) => Gateway !== "",
+  );
   const host = gateway?.Gateway ?? here;
   const isReached = !isLocal || host === here;
   return {
@@ -73,6 +78,30 @@ export async function machineOf(engine: Engine, endpoint: string): Promise<Machi
     },
     seen: (path) => seenBy(own.Mounts, resolve(path)),
   };
+}
+
+function inspect(engine: Engine, id: string): Promise<Inspected | null> {
+  return engine.json<Inspected>("GET", `/containers/${id}/json`).catch(unless(404));
+}
+
+/** Containers that share a network namespace all see its holder's id. The node is the one with DOCKER_SOCKET. */
+export async function nodeAmong(
+  engine: Engine,
+  holderId: string,
+  holder: Inspected,
+): Promise<Inspected> {
+  const isNode = ({ Config }: Inspected) => Config.Env?.some((one) => /^DOCKER_SOCKET=./.test(one));
+  const project = holder.Config.Labels?.[projectLabel];
+  if (isNode(holder) || project === undefined) return holder;
+  type Listed = { readonly Id: string; readonly HostConfig: { readonly NetworkMode: string } };
+  const query = { filters: JSON.stringify({ label: [`${projectLabel}=${project}`] }) };
+  const listed = await engine.json<readonly Listed[]>("GET", "/containers/json", { query });
+  for (const { Id, HostConfig } of listed) {
+    if (HostConfig.NetworkMode !== `container:${holderId}`) continue;
+    const joined = await inspect(engine, Id);
+    if (joined !== null && isNode(joined)) return joined;
+  }
+  return holder;
 }
 
 /** An engine mounts its own files into each container, from a folder that is named after the container's id. */

@@ -2,12 +2,17 @@
  * The networks of a member's workloads. Containers on them cannot reach each other. On the closed network they cannot
  * reach the outside either, because replies would not find their way back. But packets do get out, to a host that may
  * read and answer them. This is necessary, because an engine publishes no ports on a fully internal network.
+ *
+ * From the closed network, an engine drops connections to ports that other containers publish, and so to the fronts of
+ * a node in a container. It lets them pass only on networks whose addresses it translates. So replicas that use others
+ * are on a third network, whose packets leave with an address that is not the machine's: again no reply comes back.
  */
+import type { Template } from "../spec.ts";
 import { type Engine, EngineError } from "./engine.ts";
 
 export type Networks = {
   /** @returns the network's name, once it exists @throws EngineError if it would not isolate */
-  forWorkload(needs: { readonly egress: boolean }): Promise<string>;
+  forWorkload(needs: Pick<Template, "egress" | "uses">): Promise<string>;
   /** Removes the networks that no container uses any more. */
   removeUnused(): Promise<void>;
 };
@@ -19,16 +24,20 @@ type Network = {
 
 const bridge = "com.docker.network.bridge";
 const exists = 409;
+/** Reserved for examples, and routed nowhere. */
+const noMachine = "192.0.2.1";
 
 /** @param node part of the networks' names @param label by which this member finds its own */
 export function networksOf(engine: Engine, node: string, label: string): Networks {
-  const name = (egress: boolean) => `dstack-cluster-${node}-${egress ? "open" : "closed"}`;
   return {
-    async forWorkload({ egress }) {
-      const Name = name(egress);
+    async forWorkload({ egress, uses = [] }) {
+      const closed = uses.length > 0 ? "linked" : "closed";
+      const kind = egress ? "open" : closed;
+      const Name = `dstack-cluster-${node}-${kind}`;
       const Options = {
         [`${bridge}.enable_icc`]: "false",
-        [`${bridge}.enable_ip_masquerade`]: String(egress),
+        [`${bridge}.enable_ip_masquerade`]: String(kind !== "closed"),
+        ...(kind === "linked" && { "com.docker.network.host_ipv4": noMachine }),
       };
       const [key = "", value = ""] = label.split("=");
       const body = { Name, Driver: "bridge", Options, Labels: { [key]: value } };

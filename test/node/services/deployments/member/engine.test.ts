@@ -114,3 +114,18 @@ test("no workload gets a network whose engine has left out an option", async () 
   }
   expect(networks).toHaveLength(1);
 });
+
+test("a replica that uses others, without egress, leaves its machine with no address for replies", async () => {
+  const networks: object[] = [];
+  const socket = await engineThat(async (request, response) => {
+    const body = Buffer.concat(await request.toArray()).toString();
+    if (request.method === "POST") networks.push(JSON.parse(body));
+    response.end(JSON.stringify(networks));
+  });
+  const { forWorkload } = networksOf(engineAt(socket), "a", "node=a");
+  expect(await forWorkload({ egress: false, uses: ["api"] })).toBe("dstack-cluster-a-linked");
+  expect(await forWorkload({ egress: true, uses: ["api"] })).toBe("dstack-cluster-a-open");
+  const source = { "com.docker.network.host_ipv4": "192.0.2.1" };
+  expect(networks[0]).toMatchObject({ Options: source });
+  expect(networks[1]).not.toMatchObject({ Options: source });
+});

@@ -1,0 +1,94 @@
+import { expect, test } from "vitest";
+import { frontsIn, routesTo } from "../../../../node/src/services/deployments/front/fronts.ts";
+import { deployments, deploymentsOn } from "../../../../node/src/services/deployments/index.ts";
+import { createFleet, image } from "./fleet.ts";
+
+const range = { first: 9_000, last: 9_009 };
+const serving = (port: number) => ({
+  image,
+  replicas: 3,
+  ports: [{ port }],
+  front: [{ port, at: 9_000 }],
+});
+
+async function startWeb() {
+  const fleet = createFleet(
+    deploymentsOn({ socket: null, isSealed: false, memoryMb: null }, range),
+  );
+  await fleet.say();
+  await fleet.call("POST /deploy", { name: "web", ...serving(80) });
+  const member = fleet.cluster.at(deployments, fleet.members[0] ?? "", async () => null);
+  function front() {
+    const found = member.read((c) => frontsIn(c, range)).get(9_000);
+    if (found === undefined) throw new Error("there is no front");
+    return found;
+  }
+  return { ...fleet, front };
+}
+
+test("healthy replicas take turns, and the others follow as second choices", async () => {
+  const { front, replicas, become } = await startWeb();
+  expect(routesTo(front(), 0)).toEqual([]);
+  const healthy = replicas().slice(0, 2);
+  await become("healthy", healthy);
+  const [one, other] = healthy.map(({ member, id }) => ({ member, target: id }));
+  expect([0, 1, 2].map((nth) => routesTo(front(), nth))).toEqual([
+    [one, other],
+    [other, one],
+    [one, other],
+  ]);
+});
+
+test("a replica gets no more connections once it is asked to stop, or its member is lost", async () => {
+  const { front, call, become, miss } = await startWeb();
+  await become("healthy");
+  await call("PATCH /api/v1/deployments/:name", { replicas: 2 });
+  const [lost, left, ...more] = routesTo(front(), 0);
+  expect(more).toEqual([]);
+  await miss(lost?.member ?? "", 60_000);
+  expect(routesTo(front(), 0)).toEqual([left]);
+});
+
+test("while an update changes the port, each replica is reached at its own", async () => {
+  const { front, call, become, replicas } = await startWeb();
+  await become("healthy");
+  const old = new Set(replicas().map(({ id }) => id));
+  await call("PUT /api/v1/deployments/:name", serving(81));
+  await become(
+    "healthy",
+    replicas()
+      .filter(({ id }) => !old.has(id))
+      .slice(0, 1),
+  );
+  const reached = front().backends.map(({ replica, port }) => `${old.has(replica.id)} ${port}`);
+  expect(new Set(reached)).toEqual(new Set(["true 80", "false 81"]));
+});
+
+test("a new front replaces no replica, and knows whether others use it", async () => {
+  const { front, call, replicas } = await startWeb();
+  const before = replicas();
+  const two = [9_000, 9_001].map((at) => ({ port: 80, at }));
+  expect((await call("POST /deploy", { name: "web", image, front: two })).status).toBe(200);
+  expect(replicas()).toEqual(before);
+  expect(front().isUsed).toBe(false);
+  await call("POST /deploy", { name: "shop", image, uses: ["web"] });
+  expect(front().isUsed).toBe(true);
+});
+
+test.each([
+  [serving(80), 409, "port 9000 is in front of web"],
+  [{ ...serving(80), front: [{ port: 80, at: 8_080 }] }, 409, "9000 to 9009, got 8080"],
+  [{ image, ports: [{ port: 80, published: 9_001 }] }, 409, "expected a port outside of"],
+  [{ ...serving(80), front: [{ port: 81, at: 9_001 }] }, 400, "among the ports"],
+])("%j is refused", async (spec, status, words) => {
+  const answer = await (await startWeb()).call("POST /deploy", { name: "shop", ...spec });
+  expect([answer.status, JSON.stringify(answer.body)]).toEqual([
+    status,
+    expect.stringContaining(words),
+  ]);
+});
+
+test("members without FRONT_PORTS say that a front needs it", async () => {
+  const { status, body } = await createFleet().call("POST /deploy", serving(80));
+  expect([status, body.detail]).toEqual([409, expect.stringContaining("FRONT_PORTS=9000-9009")]);
+});
