@@ -43,10 +43,20 @@ const cluster = useCluster({
 
 const soon = <Result>(check: () => Promise<Result>) => vi.waitFor(check, { timeout: 30_000 });
 
-/** Connects as a program beside one node, to the slot that another node has told its own program. */
+/** The slot that a node has told its own program. */
+async function slotOf(position: number): Promise<string | undefined> {
+  const told = await soon(() => readFile(join(folder, String(position)), "utf8"));
+  return /^MEMBER_SLOT=(\d+)$/m.exec(told)?.[1];
+}
+
 async function connectFrom(from: number, to: number) {
-  const told = await soon(() => readFile(join(folder, String(to)), "utf8"));
-  return call(port, `${networkOf(from)}.${/^MEMBER_SLOT=(\d+)$/m.exec(told)?.[1]}`);
+  return call(port, `${networkOf(from)}.${await slotOf(to)}`);
+}
+
+function expectRefused(from: number, slot: string | undefined): Promise<void> {
+  return soon(async () => {
+    expect(await received(call(port, `${networkOf(from)}.${slot}`))).toBe("<ECONNREFUSED>");
+  });
 }
 
 function expectReached(from: number, to: number): Promise<void> {
@@ -77,19 +87,19 @@ onLinux("a member that restarts loses its streams, and its new boot gets new one
   const { outcome } = await openStream(0, 2);
   await cluster.kill(2, "SIGKILL");
   expect(await outcome).toBe("2:<ECONNRESET>");
+  await expectRefused(0, await slotOf(2));
   await cluster.restart(2);
   await cluster.waitUntilServing(60_000);
   await expectReached(0, 2);
   await expectReached(2, 1);
+  await expectReached(1, 2);
 });
 
 onLinux("a member that leaves loses its streams and its entrances", async () => {
-  const slot = /^MEMBER_SLOT=(\d+)$/m.exec(await readFile(join(folder, "2"), "utf8"))?.[1];
+  const slot = await slotOf(2);
   const { outcome } = await openStream(1, 2);
   await cluster.leave(2);
   expect(await outcome).toBe("2:<ECONNRESET>");
-  await soon(async () => {
-    expect(await received(call(port, `${networkOf(1)}.${slot}`))).toBe("<ECONNREFUSED>");
-  });
+  await expectRefused(1, slot);
   await expectReached(1, 0);
 });

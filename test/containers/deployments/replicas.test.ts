@@ -80,7 +80,14 @@ test("three replicas of an image that was built here answer at three members", a
 });
 
 test("a replica without ports reaches another deployment by its name", async () => {
-  await expect.poll(() => answerOf(frontUrl()), patience).toBe("1");
+  // One member listens here, so some connections have to come out at the others.
+  async function exits(): Promise<number> {
+    await answerOf(frontUrl());
+    const metrics = members.cluster.nodes.map(({ url }) => answerOf(`${url}/metrics`));
+    const opened = /streams_total\{.*"exit",outcome="opened"/;
+    return (await Promise.all(metrics)).filter((text) => opened.test(text)).length;
+  }
+  await expect.poll(exits, patience).toBe(2);
   const name = unique("caller");
   const connect = `until exec 3<>/dev/tcp/${web}.cluster/${members.frontPort}; do sleep 1; done`;
   const script = `${connect}; printf 'GET / HTTP/1.0\\r\\n\\r\\n' >&3; exit $(tail -n 1 <&3)0`;

@@ -47,8 +47,10 @@ export async function sharePorts(options: SharedPortsOptions): Promise<void> {
   /** null until the file is written or removed: an earlier process may have left one with another slot. */
   let slotInFile: number | undefined | null = null;
   while (!signal.aborted) {
+    // Clients with a list of hosts try the next one if a connection is refused, but not after a reset.
+    const reached = members().filter(({ id }) => streams.reaches(id));
     await entrances.set(
-      members().flatMap(({ id, slot }) =>
+      reached.flatMap(({ id, slot }) =>
         ports.map(({ name, port }) => ({
           host: `${network}.${slot}`,
           port,

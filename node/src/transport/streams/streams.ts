@@ -29,6 +29,8 @@ export type Streams = {
    * @param socket paused, with `allowHalfOpen`
    */
   pass(socket: Socket, name: string, routes: readonly Route[]): Promise<void>;
+  /** Whether a stream to that member could be opened now, as far as this member knows. */
+  reaches(member: MemberId): boolean;
   /** Resets all streams. */
   close(): void;
 };
@@ -55,14 +57,11 @@ export function createStreams(options: StreamsOptions): Streams {
   const isCurrent = (boot: Boot) =>
     options.bootOf(boot.member) === boot.bootKey && options.bootOf(self) === identity.bootKey;
   const open = createOpenStreams({ limits, isCurrent, access });
-  const dial = createDial({
-    identity,
-    limits,
-    wayTo: (member) => {
-      const way = access.wayTo(member);
-      return way !== null && isCurrent(way.boot) ? way : null;
-    },
-  });
+  function wayTo(member: MemberId) {
+    const way = access.wayTo(member);
+    return way !== null && isCurrent(way.boot) ? way : null;
+  }
+  const dial = createDial({ identity, limits, wayTo });
   access.onStream((key, socket) => void receive(key, socket));
 
   async function pass(socket: Socket, name: string, routes: readonly Route[]): Promise<void> {
@@ -129,7 +128,12 @@ export function createStreams(options: StreamsOptions): Streams {
     return null;
   }
 
-  return { offer: (name, find) => offers.set(name, find), pass, close: open.close };
+  return {
+    offer: (name, find) => offers.set(name, find),
+    pass,
+    reaches: (member) => member === self || wayTo(member) !== null,
+    close: open.close,
+  };
 }
 
 /** Bounds the streams of each name and side, also those that are still being opened. */

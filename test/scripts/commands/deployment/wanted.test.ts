@@ -34,6 +34,12 @@ test("what is said is sent, and nothing else", async () => {
   expect(secrets).toEqual({ C: "4" });
 });
 
+test("a front names the members' port first", async () => {
+  const { settings } = await wanted("web:1", "--front", "9000:80", "--uses", "api");
+  expect(settings).toEqual({ image: "web:1", front: [{ at: 9000, port: 80 }], uses: ["api"] });
+  expect(() => wanted("web:1", "--front", "9000")).toThrow("9000:8000");
+});
+
 test("a file has the whole of it, and what is said beside it wins", async () => {
   const folder = mkdtempSync(join(tmpdir(), "spec-"));
   onTestFinished(() => rmSync(folder, { recursive: true }));

@@ -1,0 +1,38 @@
+import { expect, test } from "vitest";
+import type { ContractView } from "../../../node/src/consensus/state/contractView.ts";
+import { bootKey } from "../../../node/src/consensus/state/ids.ts";
+import { noMembership } from "../../../node/src/consensus/state/membership.ts";
+import { rosterOf } from "../../../node/src/consensus/state/roster.ts";
+import { bootForStreams } from "../../../node/src/parts/streams.ts";
+import { alice, bob, digest } from "../transport/support.ts";
+
+const [registered, newer] = [bootKey("01".repeat(32)), bootKey("02".repeat(32))];
+const view: ContractView = {
+  mandate: 1 as ContractView["mandate"],
+  leader: alice,
+  roster: rosterOf([{ slot: 0, id: alice, bootKey: registered }], digest),
+  genesisSize: 1,
+  coldMandate: 0 as ContractView["mandate"],
+  beginnings: [],
+  revoked: [],
+  departing: [],
+  pending: [{ slot: 1, id: bob, bootKey: newer }],
+  confirmed: true,
+  anchor: null,
+};
+const replica = { view, membership: noMembership, refused: new Set<typeof newer>() };
+const naming = (id: typeof alice) => ({ ...noMembership, valid: new Map([[id, newer]]) });
+
+test("streams are for the boot that the log names, or else the contract", () => {
+  expect(bootForStreams(replica, alice)).toBe(registered);
+  expect(bootForStreams({ ...replica, membership: naming(alice) }, alice)).toBe(newer);
+});
+
+test("nodes that wait, or are removed, revoked or refused get none", () => {
+  expect([
+    bootForStreams(replica, bob),
+    bootForStreams({ ...replica, membership: naming(bob) }, bob),
+    bootForStreams({ ...replica, view: { ...view, revoked: [alice] } }, alice),
+    bootForStreams({ ...replica, refused: new Set([registered]) }, alice),
+  ]).toEqual([null, null, null, null]);
+});
