@@ -130,7 +130,7 @@ function addChanges(deployment: Command, decide: Decide): void {
     .action((name: string, given: Timeout) => decide({ kind: "remove", name, ...given }));
   awaited(
     "remove-volume",
-    "delete volumes and their data; a replica that needs one gets an empty one",
+    "delete volumes and their data; a replica that needs one gets an unused or empty one",
   )
     .argument("<volumes...>", "as `volumes` lists them")
     .option("--force", "also if a replica uses it, which is then replaced")

@@ -67,6 +67,7 @@ async function deploy(replicas: number, further: object): Promise<void> {
 
 test("what is asked for runs on all members, and where one is lost another takes over", async () => {
   const health = { kind: "http", port: 8000, everyMs: 300 };
+  await members.ask("PUT", "/api/v1/placement", { containers: "pareto" });
   await deploy(3, { name: shop, health });
   await section(shop).getByText("3 of 3 healthy").waitFor();
   expect(await rowsOf(shop).count()).toBe(3);
@@ -81,6 +82,12 @@ test("what is asked for runs on all members, and where one is lost another takes
   if (picture !== undefined) await page.screenshot({ path: picture, fullPage: true });
   await members.cluster.restart(2);
   await expect.poll(() => rowsOf(shop).count(), patience).toBe(3);
+});
+
+test("it says by which strategy each replica's member was chosen", async () => {
+  await section(shop).getByText("Why they run there").click();
+  const reasons = section(shop).getByText(/ at slot \d: pareto: /i);
+  await expect.poll(() => reasons.count(), patience).toBe(3);
 });
 
 test("members have the name here that they have elsewhere", async () => {

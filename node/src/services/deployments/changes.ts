@@ -155,7 +155,7 @@ export function removeVolume(c: Asking, key: string, isForced: boolean, look: Ti
   const { id, deployment, member } = volume;
   const user = userOf(c, volume);
   if (user !== undefined && !isForced) {
-    const detail = `replica ${user.id} at ${nameOf(c, member)} uses ${id}: force the removal to replace it by one with an empty volume`;
+    const detail = `replica ${user.id} at ${nameOf(c, member)} uses ${id}: with --force (?force=true) it ends, and the next one begins without this data`;
     c.refuse(409, "volume.used", { detail });
   }
   if (user !== undefined) stop(c, user);

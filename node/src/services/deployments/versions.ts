@@ -1,4 +1,5 @@
 /** The last healthy versions of each deployment, to which it can be rolled back. */
+import { isDeepStrictEqual } from "node:util";
 import type { Rows } from "../../framework/tables.ts";
 import type { Books, Deployment, Former, Version } from "./tables.ts";
 
@@ -14,7 +15,9 @@ export function healthyVersions(c: Stored, deployment: Deployment): readonly Ver
   // A leader of e48c7c7e removes a deployment without its versions, and stores only its former one.
   const all = [...c.versions.entries(`${name}/`)]
     .map(([, version]) => version)
-    .filter((version) => version.createdMs === createdMs);
+    .filter((version) => version.createdMs === createdMs)
+    // Settings such as a registry's login change without a new generation.
+    .map((version) => (version.generation === generation ? { ...version, spec } : version));
   const isListed = (former: Former) => all.some((each) => each.generation === former.generation);
   const nextNumber = () => (all.at(-1)?.number ?? 0) + 1;
   const former = c.formers.get(name);
@@ -34,7 +37,7 @@ export function keepVersions(c: Books, deployment: Deployment): void {
     healthyVersions(c, deployment).map((version) => [keyOf(name, version.number), version]),
   );
   for (const [key, stored] of c.versions.entries(`${name}/`)) {
-    if (kept.get(key)?.generation === stored.generation) kept.delete(key);
+    if (isDeepStrictEqual(kept.get(key), stored)) kept.delete(key);
     else c.versions.delete(key);
   }
   for (const [key, version] of kept) c.versions.set(key, version);

@@ -171,6 +171,7 @@ test("a plan says what would come, and changes nothing", async () => {
   const start = fleet.members.map((member, slot) => ({
     slot,
     member,
+    endpoint: null,
     placement: expect.any(String),
   }));
   expect(start).toEqual(expect.arrayContaining(body.start));

@@ -57,6 +57,14 @@ test("any listed version can be taken, keeps its number, and replaces the runnin
   ]);
 });
 
+test("a version has the settings with which it ran last", async () => {
+  const { call, deploy, rollBackTo } = await history(2);
+  rollBackTo("1");
+  await call("POST /deploy", { image: imageOf(1), spread: "require" });
+  await deploy(3, "healthy");
+  expect(rollBackTo("1").body.spec.spread).toBe("require");
+});
+
 test("ten versions are kept, and another number is refused with those that are", async () => {
   const { versions, rollBackTo } = await history(12);
   expect((await versions()).map(({ number }) => number)).toEqual([12, 11, 10, 9, 8, 7, 6, 5, 4, 3]);

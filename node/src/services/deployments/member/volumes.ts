@@ -41,7 +41,7 @@ async function requireVolume(host: Host, volume: Volume): Promise<void> {
   const Name = nameOf(host, volume);
   if ((await engine.json("GET", `/volumes/${Name}`).catch(unless(404))) === null) {
     if (wasUsed) {
-      const remedy = `\`deployment remove-volume ${deployment} ${id} --force\` begins with an empty one`;
+      const remedy = `\`deployment remove-volume ${deployment} ${id} --force\` goes on without its data`;
       throw new Error(`its volume ${Name} is missing on this machine: restore it, or ${remedy}`);
     }
     const [owner = "", node = ""] = label.split("=");
