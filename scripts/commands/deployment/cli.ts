@@ -195,7 +195,8 @@ Each service becomes a deployment, and may have: image, command, entrypoint, env
 tmpfs, healthcheck, restart (default: always), stop_grace_period, depends_on (the order of this command), cap_add,
 cap_drop, network_mode: none, scale, cpus, mem_limit, deploy.replicas and deploy.resources.limits. Any other key is
 refused by name. Unlike under Compose, the root file system is read-only, and limits default to 0.5 CPUs and 256 MB.
-Services that leave the file keep running until you remove them.`;
+Services do not find each other by their Compose names. Those that leave the file keep running until
+you remove them.`;
 
 /** `run IMAGE` */
 export function imageCommand(): Command {
