@@ -58,6 +58,7 @@ export const canteen: readonly Row[] = [
   ),
   row("C5", "its four variables configure a node", async () => {
     expect(logOf(third)).toContain("BLOCKCHAIN_PROVIDER: read as RPC_URLS");
+    expect(logOf(third)).toContain("MEMORY_MB: read as CAPACITY_MEMORY_MB");
     const { node, chain } = await read("/status", third);
     expect(chain.contract).toBe(cluster.deployment.contract);
     await shows("/peers", having({ wallet: node.wallet, connected: true }));
@@ -75,6 +76,7 @@ export const canteen: readonly Row[] = [
       expect(await read("/members")).toEqual(having({ wallet, endpoint: urlOf(third) }));
     },
     elsewhere("test/node/config/otherNames.test.ts", "options win over variables"),
+    elsewhere("test/node/services/deployments/member/engine.test.ts", "that is told to lend"),
   ),
   row(
     "C8",

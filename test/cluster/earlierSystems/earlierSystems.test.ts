@@ -40,12 +40,7 @@ cases.sort((one, other) => Number(isLate(one.row)) - Number(isLate(other.row)));
 
 for (const { system, row } of cases) {
   const [id, sentence, ...ways] = row;
-  const name = `${system} ${id}: ${sentence}`;
-  if (ways.length === 0) {
-    test.todo(name);
-    continue;
-  }
-  test(name, async ({ skip }) => {
+  test(`${system} ${id}: ${sentence}`, async ({ skip }) => {
     for (const way of ways) {
       if (typeof way === "function") await way();
       else if ("reason" in way) skip(`left out: ${way.reason}`);

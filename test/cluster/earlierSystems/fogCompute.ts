@@ -221,6 +221,7 @@ export const fogCompute: readonly Row[] = [
       "test/scripts/commands/work/device/policy.test.ts",
       "it is free only after a calm minute",
     ),
+    elsewhere("test/cluster/jobs/workflows.ts", "a browser renders a picture for the cluster"),
   ),
   row("F20", "a call through a circuit arrives, and is counted", async () => {
     const members = cluster.nodes.map(({ url }) => url);
@@ -254,7 +255,14 @@ export const fogCompute: readonly Row[] = [
     expect(await call("POST /api/benchmarks/stop")).toEqual({ stopped: answer.id });
     await shows("/api/benchmarks/data", { running: null, last: { id: answer.id } });
   }),
-  row("F25", "docker compose starts a cluster with a database"),
+  row(
+    "F25",
+    "docker compose starts nodes with PostgreSQL beside them",
+    elsewhere(
+      "test/containers/postgres.test.ts",
+      "the databases follow the primary through their nodes",
+    ),
+  ),
   row("F26", "its variables configure a node", async () => {
     expect(logOf(third)).toContain("API_HOST: read as HTTP_HOST");
     const { value } = await call(

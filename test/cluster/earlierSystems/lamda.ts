@@ -127,7 +127,11 @@ export const lamda: readonly Row[] = [
     "docker compose starts a cluster",
     elsewhere("test/containers/compose.test.ts", "a cluster of containers counts at every node"),
   ),
-  row("L13", "there is a unit for systemd"),
+  row(
+    "L13",
+    "there is a unit for systemd",
+    elsewhere("test/compose/systemd.test.ts", "the unit starts the node's program"),
+  ),
   row("L14", "/api/nodes finds providers by GPU, its memory in GB, and reputation", async () => {
     const { address } = await newWorker({ gpu_model: "RTX 4090", vram_mb: 24_576 });
     const wanted = { gpuModel: "RTX 4090", minVram: 24, minReputation: 500, limit: 5, offset: 0 };

@@ -5,7 +5,8 @@ export type Check = () => Promise<unknown>;
 export type Elsewhere = { readonly file: string; readonly title: string };
 export type LeftOut = { readonly reason: string };
 
-export type Row = readonly [id: string, sentence: string, ...(Check | Elsewhere | LeftOut)[]];
+type Way = Check | Elsewhere | LeftOut;
+export type Row = readonly [id: string, sentence: string, Way, ...Way[]];
 
 export const row = (...parts: Row): Row => parts;
 export const elsewhere = (file: string, title: string): Elsewhere => ({ file, title });

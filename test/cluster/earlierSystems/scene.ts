@@ -61,6 +61,7 @@ const adaptNode: AdaptNode = (number, command) => {
   const theirs = {
     BLOCKCHAIN_PROVIDER: RPC_URLS,
     P2P_PORT: PEER_PORT,
+    MEMORY_MB: "2000",
     API_HOST: HTTP_HOST,
     API_PORT: "1",
     CORS_ORIGINS: JSON.stringify([frontend]),

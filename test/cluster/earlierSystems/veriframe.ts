@@ -257,6 +257,7 @@ export const veriframe: readonly Row[] = [
       expect(offered).toEqual(having({ id, status: "assigned" }));
     },
     elsewhere("test/containers/work.test.ts", "a job reads its inputs, and writes its result"),
+    elsewhere("test/cluster/jobs/workflows.ts", "a browser renders a picture for the cluster"),
   ),
   row("V28", "logs go to the console, which a local cluster keeps in logs/", async () => {
     expect(cluster.nodes[third]?.logFile).toMatch(/logs.node3\.log$/);
