@@ -12,10 +12,18 @@ const clustersAtOnce = 4;
 const { TEST_REPORTS: reports, FUZZ_RUNS: fuzzRuns } = process.env;
 
 const unitTests = "test/{compose,docs,node,simulator,scripts}/**/*.test.ts";
-/** These replace a module, or run other files' tests once more. So they cannot share modules. */
-const isolated = globSync(unitTests).filter((path) =>
-  /vi\.mock\(|^import "\S+\.test\.ts"/m.test(readFileSync(path, "utf8")),
-);
+/** A test file with one of these cannot share modules with others. */
+const signsOfOwnModules = [
+  /vi\.(mock|resetModules)\(/,
+  // It runs other files' tests once more.
+  /^import "\S+\.test\.ts"/m,
+  // The handlers of contracts' events, and the services that are off, are known for a whole process.
+  /onEvents\(|unprocessed|keepEventsFor|loadServices/,
+];
+const isolated = globSync(unitTests).filter((path) => {
+  const source = readFileSync(path, "utf8");
+  return signsOfOwnModules.some((sign) => sign.test(source));
+});
 
 /** Node.js runs the sources itself, as it does in a node. Vite's rewriting would slow every call between modules. */
 const native = { experimental: { viteModuleRunner: false, nodeLoader: false } };
