@@ -3,9 +3,9 @@ import { expect, test } from "vitest";
 import { service, table, z } from "../../../../node/src/framework/service.ts";
 import { withDeadline } from "../../../../node/src/runtime/hosting/deadline.ts";
 import { lookAtAll } from "../../../../node/src/services/events/daemon.ts";
-import { onEvents } from "../../../../node/src/services/events/handlers.ts";
+import { keepEventsFor, onEvents } from "../../../../node/src/services/events/handlers.ts";
 import { events, reports } from "../../../../node/src/services/events/index.ts";
-import { newestFirst, onChain } from "../../../../node/src/services/events/tables.ts";
+import { idle, newestFirst, onChain } from "../../../../node/src/services/events/tables.ts";
 import { inMemory } from "../../../../node/src/testing/inMemory.ts";
 import { paid, plainChain, shop } from "./plainChain.ts";
 
@@ -24,6 +24,7 @@ onEvents(
 );
 notes
   .query("GET /notes", ({ noted }) => [...noted.entries()].map((row) => row.join(": ")))
+  .command("POST /absent", (c) => c.chainHandlers.set("absent/stall", { ...idle, taken: 1 }))
   .command("POST /old", { body: z.int() }, (c) => {
     const [[, event] = c.refuse(404, "event.none")] = c.chainEvents.entries("stall/");
     const total = c.body;
@@ -89,6 +90,20 @@ test("of long ones the start stays, and of many the last", async () => {
   const text = "long ".repeat(1_000).slice(0, 82);
   expect(long?.args).toEqual({ amount: "1", text, list: Array.from({ length: 10 }, () => text) });
   expect(others).toEqual([]);
+});
+
+test("a service that is switched off still finds the events that it has not had", async () => {
+  keepEventsFor(["absent"]);
+  const { chain, cluster, look, get } = begin();
+  chain.mine([1]);
+  await look();
+  cluster.call("POST /absent");
+  cluster.call("POST /old", { body: 2 });
+  cluster.call("POST /old", { body: 10_001 });
+  chain.mine([2]);
+  await look();
+  const kept = get("/api/v1/events") as { nth: number }[];
+  expect(kept.map(({ nth }) => nth)).toEqual([10_002, 10_001, 2, 1]);
 });
 
 test("a chain that takes back more than is kept has all of it read again", async () => {
