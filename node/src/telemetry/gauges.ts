@@ -1,5 +1,6 @@
 /** Metrics about the node's part in the cluster, and about its calls in progress. */
 
+import { alarmedIn } from "../commands/etcd/alarms.ts";
 import type { NodeState } from "../runtime/nodeState.ts";
 import { attestedCounts } from "../runtime/report/memberReport.ts";
 import { hasLeader, healthOf, statusOf } from "../runtime/report/report.ts";
@@ -44,6 +45,11 @@ export function watchNode(metrics: Metrics, nodeState: NodeState, calls: Calls):
 
 function watchStore({ gauge }: Metrics, nodeState: NodeState): void {
   const size = () => nodeState.member?.replicated.size() ?? null;
+  gauge(
+    "raised_alarms",
+    () =>
+      nodeState.member?.replicated.read((_store, _at, lookup) => alarmedIn(lookup).length) ?? null,
+  );
   gauge("etcd_server_quota_backend_bytes", () => size()?.quotaBytes ?? null);
   gauge("etcd_mvcc_db_total_size_in_bytes", () => size()?.all ?? null);
   gauge("etcd_mvcc_db_total_size_in_use_in_bytes", () => size()?.held ?? null);

@@ -40,6 +40,13 @@ test("routes answer as over HTTP/1.1, several at once on one connection", async 
   expect(head).toMatchObject({ head: { ":status": 200 }, text: "" });
 });
 
+test("a request that the server cannot read is told why", async () => {
+  const { ask } = await open();
+  const { head, text } = await ask("FOO", "/status", "");
+  expect(head[":status"]).toBe(400);
+  expect(JSON.parse(text)).toMatchObject({ code: "request.malformed" });
+});
+
 test.each([{}, { "content-length": largePut.length }])(
   "bodies longer than the windows go both ways, with the headers %o",
   async (headers) => {

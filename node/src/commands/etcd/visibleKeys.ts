@@ -5,7 +5,7 @@
  * They stay in the clients' keyspace and share its revisions. So a revision from any answer is good for any key, and
  * one transaction, proof or receipt covers keys of both kinds.
  */
-import { bytesOf, type Interval, intersectionOf } from "../../store/bytes.ts";
+import { bytesOf, type Interval, intersectionOf, startingWith } from "../../store/bytes.ts";
 
 const ownName = "dstack-cluster";
 const ownPrefix = bytesOf(`${ownName}/`);
@@ -23,5 +23,7 @@ export function visibleIn(interval: Interval): readonly Interval[] {
 
 /** The next page of a range begins after a key that was shown, so it names them only if the first page did. */
 function namesOwnKeys({ from, to }: Interval): boolean {
-  return from === ownName || from.startsWith(ownPrefix) || to?.startsWith(ownPrefix) === true;
+  const isByName =
+    from.startsWith(ownName) && from < own.from && to === startingWith(bytesOf(ownName)).to;
+  return isByName || from.startsWith(ownPrefix) || to?.startsWith(ownPrefix) === true;
 }

@@ -59,6 +59,16 @@ async function startStore(attempts: readonly Attempt[], overrides: Partial<Store
     });
 }
 
+test("bodies that never end share the bound on requests that are arriving", async () => {
+  const { open } = await start({ store: loneStore() });
+  const head = "POST /v3/kv/put HTTP/1.1\r\nhost: a\r\ncontent-length: 2500000\r\n\r\n";
+  const body = Buffer.alloc(2_400_000);
+  const sockets = await Promise.all(Array.from({ length: 30 }, open));
+  const answers = sockets.map((socket) => once(socket, "data"));
+  for (const socket of sockets) socket.write(Buffer.concat([Buffer.from(head), body]));
+  expect(String(await Promise.any(answers))).toMatch(/^HTTP\/1.1 429/);
+});
+
 test("after a request that was too large, its connection takes the next one", async () => {
   const { server } = await start({ store: loneStore() });
   const agent = new Agent({ keepAlive: true, maxSockets: 1 });

@@ -43,6 +43,9 @@ test("a range that names the cluster's keys has them", async () => {
   expect(await keysIn(rangeOf("dstack-cluster/f", "\0"))).toEqual([own[1], ...others.slice(3)]);
   expect(await keysIn(rangeOf("b", "dstack-cluster/d"))).toEqual([...others.slice(1, 3), own[0]]);
   expect(await keysIn(rangeOf("dstack-cluster", "dstack-clustes"))).toHaveLength(5);
+  // The second page of that prefix.
+  expect(await keysIn(rangeOf("dstack-cluster\0", "dstack-clustes"))).toHaveLength(4);
+  expect(await keysIn(rangeOf("dstack-cluster", "\0"))).toEqual(others.slice(1));
 });
 
 test("deleting everything deletes the clients' keys in one revision, and none of the cluster's", async () => {
