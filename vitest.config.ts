@@ -25,6 +25,8 @@ const isolated = globSync(unitTests).filter((path) => {
   return signsOfOwnModules.some((sign) => sign.test(source));
 });
 
+const withBrowser = ["test/cluster/console.test.ts", "test/cluster/jobs.test.ts"];
+
 /** Node.js runs the sources itself, as it does in a node. Vite's rewriting would slow every call between modules. */
 const native = { experimental: { viteModuleRunner: false, nodeLoader: false } };
 
@@ -84,7 +86,12 @@ export default defineConfig({
         // As many as `apart.ts` lets run at a time: the others would only wait, and look slow.
         maxConcurrency: 2,
       }),
-      define("cluster", ["test/cluster/**/*.test.ts"], 300_000, { maxWorkers: clustersAtOnce }),
+      define("cluster", ["test/cluster/**/*.test.ts"], 300_000, {
+        maxWorkers: clustersAtOnce,
+        exclude: withBrowser,
+      }),
+      // After the containers: Chromium drops its connections whenever the engine makes a network.
+      define("cluster-browser", withBrowser, 300_000, { sequence: { groupOrder: 1 } }),
       define("containers", ["test/containers/**/*.test.ts"], 600_000, {
         maxWorkers: clustersAtOnce,
       }),
