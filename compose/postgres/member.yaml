@@ -60,6 +60,8 @@ services:
     healthcheck:
       test: [CMD, pg_isready, --host=127.0.0.1, --port=6432]
       interval: 10s
+      # It finds no primary during a failover, which is no fault of its own.
+      retries: 12
       timeout: 5s
       start_period: 300s
       start_interval: 1s
