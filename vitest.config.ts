@@ -25,6 +25,8 @@ const isolated = globSync(unitTests).filter((path) => {
   return signsOfOwnModules.some((sign) => sign.test(source));
 });
 
+/** The one cluster of `npm test`. */
+const first = "test/cluster/cluster.test.ts";
 const withBrowser = ["test/cluster/console.test.ts", "test/cluster/jobs.test.ts"];
 
 /** Node.js runs the sources itself, as it does in a node. Vite's rewriting would slow every call between modules. */
@@ -88,8 +90,9 @@ export default defineConfig({
       }),
       define("cluster", ["test/cluster/**/*.test.ts"], 300_000, {
         maxWorkers: clustersAtOnce,
-        exclude: withBrowser,
+        exclude: [first, ...withBrowser],
       }),
+      define("cluster-first", [first], 300_000),
       // After the containers: Chromium drops its connections whenever the engine makes a network.
       define("cluster-browser", withBrowser, 300_000, { sequence: { groupOrder: 1 } }),
       define("containers", ["test/containers/**/*.test.ts"], 600_000, {

@@ -8,7 +8,7 @@ import { chaosEnvironment } from "../../scripts/commands/chaos/main.ts";
 import { whileStill } from "../../scripts/testbed/breakable.ts";
 import { clonedMark } from "../../scripts/testbed/cluster/control/faults.ts";
 import { serves, whyNotServing } from "../../scripts/testbed/cluster/node.ts";
-import { findBasePort } from "../../scripts/testbed/cluster/ports.ts";
+import { findBasePort, whileBuildingMs } from "../../scripts/testbed/cluster/ports.ts";
 import { stateOf } from "../../scripts/testbed/containers/containers.ts";
 import { docker } from "../../scripts/testbed/containers/docker.ts";
 import { openProject } from "../../scripts/testbed/containers/project.ts";
@@ -25,7 +25,7 @@ let subject: Subject;
 
 beforeAll(async () => {
   dataDir = await mkdtemp(join(tmpdir(), "dstack-chaos-"));
-  const options = { dataDir, nodeCount: 3, basePort: await findBasePort(3) };
+  const options = { dataDir, nodeCount: 3, basePort: await findBasePort(3, whileBuildingMs) };
   const report = () => undefined;
   subject = await startContainers({ ...options, nodeEnvironment: chaosEnvironment, report }, never);
 });

@@ -3,7 +3,7 @@ import { join, resolve } from "node:path";
 import { makeFolder } from "../../../node/src/folder.ts";
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
 import { say, screen } from "../../lib/terminal.ts";
-import { findBasePort } from "../../testbed/cluster/ports.ts";
+import { findBasePort, whileBuildingMs } from "../../testbed/cluster/ports.ts";
 import { startContainers } from "../../testbed/containers/subject.ts";
 import { startProcesses } from "../../testbed/processes/subject.ts";
 import type { Ability, Subject, SubjectOptions } from "../../testbed/subject.ts";
@@ -64,7 +64,7 @@ async function carryOut(options: ChaosOptions, schedule: readonly Planned[]): Pr
     {
       dataDir: folder,
       nodeCount,
-      basePort: options.basePort ?? (await findBasePort(nodeCount)),
+      basePort: options.basePort ?? (await findBasePort(nodeCount, whileBuildingMs)),
       nodeEnvironment: chaosEnvironment,
       report: (note) => void notes.push(note),
     },

@@ -74,12 +74,13 @@ export async function requireFree(ports: readonly Port[], remedy: string): Promi
  * Finds a base port whose block is free, and reserves it for a minute. If others have reserved all blocks, it waits for
  * one of them.
  *
+ * @param forMs longer, where images are built first. A reservation also ends with the process.
  * @throws StartError when no block becomes free
  */
-export async function findBasePort(nodeCount: number): Promise<number> {
+export async function findBasePort(nodeCount: number, forMs = reservedMs): Promise<number> {
   const endMs = performance.now() + 2 * reservedMs;
   for (;;) {
-    const found = await findFreeBlock(nodeCount);
+    const found = await findFreeBlock(nodeCount, forMs);
     if (found !== null) return found;
     if (performance.now() > endMs) {
       throw new StartError(`no free block of ports between ${first} and ${first + count * size}`);
@@ -88,10 +89,13 @@ export async function findBasePort(nodeCount: number): Promise<number> {
   }
 }
 
+/** Long enough to build images, and for a cluster in containers to be stopped and started again. */
+export const whileBuildingMs = 900_000;
+
 /** Kernels hand out higher ports. */
 const [first, count, size] = [16_000, 16, 1_000];
 
-async function findFreeBlock(nodeCount: number): Promise<number | null> {
+async function findFreeBlock(nodeCount: number, forMs: number): Promise<number | null> {
   const begin = Math.floor(Math.random() * count);
   for (let nth = 0; nth < count; nth += 1) {
     const basePort = first + ((begin + nth) % count) * size;
@@ -100,7 +104,7 @@ async function findFreeBlock(nodeCount: number): Promise<number | null> {
     if (reserved === null) continue;
     if ((await takenOf(portsInUse(portsOf(basePort, firstNumbers(nodeCount))))).length === 0) {
       reserved.unref();
-      setTimeout(() => reserved.close(), reservedMs).unref();
+      setTimeout(() => reserved.close(), forMs).unref();
       return basePort;
     }
     reserved.close();

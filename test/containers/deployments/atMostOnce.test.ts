@@ -10,7 +10,7 @@ import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { layoutOf } from "../../../scripts/testbed/cluster/layout.ts";
-import { findBasePort } from "../../../scripts/testbed/cluster/ports.ts";
+import { findBasePort, whileBuildingMs } from "../../../scripts/testbed/cluster/ports.ts";
 import { startProcesses } from "../../../scripts/testbed/processes/subject.ts";
 import type { Subject } from "../../../scripts/testbed/subject.ts";
 import { docker } from "../project.ts";
@@ -51,7 +51,12 @@ beforeAll(async () => {
   dataDir = await mkdtemp(join(tmpdir(), "dstack-once-"));
   // Allows for a slow leader on a busy machine: changes of leader do not matter here.
   const nodeEnvironment = { DOCKER_SOCKET: engineSocket, SUSPECT_AFTER_MS: "3000" };
-  const options = { dataDir, nodeCount: 3, basePort: await findBasePort(3), nodeEnvironment };
+  const options = {
+    dataDir,
+    nodeCount: 3,
+    basePort: await findBasePort(3, whileBuildingMs),
+    nodeEnvironment,
+  };
   subject = await startProcesses(
     { ...options, report: () => undefined },
     new AbortController().signal,

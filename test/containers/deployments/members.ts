@@ -7,7 +7,7 @@ import { expect } from "vitest";
 import type { viewOf } from "../../../node/src/services/deployments/views.ts";
 import type { Cluster } from "../../../scripts/testbed/cluster/handle.ts";
 import { startCluster } from "../../../scripts/testbed/cluster/launch.ts";
-import { findBasePort } from "../../../scripts/testbed/cluster/ports.ts";
+import { findBasePort, whileBuildingMs } from "../../../scripts/testbed/cluster/ports.ts";
 import { docker } from "../project.ts";
 
 export const engineSocket = "/var/run/docker.sock";
@@ -32,7 +32,7 @@ export async function openMembers(
   socketOf: (number: number) => string | null = () => engineSocket,
 ): Promise<Members> {
   const dataDir = await mkdtemp(join(tmpdir(), "cluster-"));
-  const basePort = await findBasePort(3);
+  const basePort = await findBasePort(3, whileBuildingMs);
   const frontPort = basePort + 500;
   const cluster = await startCluster({
     dataDir,
