@@ -15,4 +15,12 @@ export PATRONI_RESTAPI_USERNAME=postgres PATRONI_RESTAPI_PASSWORD=$PATRONI_SUPER
 export PATRONI_NAME=${PATRONI_NAME:-slot$MEMBER_SLOT}
 export PATRONI_RESTAPI_CONNECT_ADDRESS=$DATABASE_HOST:8008
 export PATRONI_POSTGRESQL_CONNECT_ADDRESS=$DATABASE_HOST:5432
-exec patroni /etc/patroni.yaml
+
+# Patroni ends if the store is away while it starts. Docker calls a container unhealthy while it restarts it, and
+# `up --wait` then fails. So Patroni is started again here.
+trap 'kill $! || true; wait; exit' TERM INT
+while true; do
+  patroni /etc/patroni.yaml &
+  wait $! || echo "Patroni ended with $?"
+  sleep 1
+done
