@@ -5,8 +5,6 @@ import { BaseSequencer, type TestSpecification } from "vitest/node";
 
 /** Of two cores Vitest would use one. */
 const maxWorkers = Math.max(2, availableParallelism() - 1);
-/** A test with real processes waits half of its time, and one with containers three quarters. */
-const clustersAtOnce = 4;
 
 /** `.ci/run` names a folder for the times of all tests. */
 const { TEST_REPORTS: reports, FUZZ_RUNS: fuzzRuns } = process.env;
@@ -25,27 +23,17 @@ const isolated = globSync(unitTests).filter((path) => {
   return signsOfOwnModules.some((sign) => sign.test(source));
 });
 
-/** The one cluster of `npm test`. */
-const first = "test/cluster/cluster.test.ts";
-const withBrowser = ["test/cluster/console.test.ts", "test/cluster/jobs.test.ts"];
-
 /** Node.js runs the sources itself, as it does in a node. Vite's rewriting would slow every call between modules. */
 const native = { experimental: { viteModuleRunner: false, nodeLoader: false } };
 
 /** Each takes well over a minute. If one began last, the other workers would idle meanwhile. */
 const longFiles =
-  /\/(atMostOnce|chaos|compose|console|fault|image|largestCalls|package|postgres|registry)\.test\.ts$/;
+  /\/(atMostOnce|chaos|compose|console|earlierSystems|fault|image|largestCalls|members|package|postgres|registry)\.test\.ts$/;
 
-/** Begins with the long files, and mixes the projects evenly: an engine has networks for a few clusters only. */
 class LongFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
     const rank = ({ moduleId }: TestSpecification) => (longFiles.test(moduleId) ? 0 : 1);
-    const sorted = (await super.sort(files)).toSorted((a, b) => rank(a) - rank(b));
-    const placed = sorted.map((file) => {
-      const siblings = sorted.filter(({ project }) => project === file.project);
-      return { file, share: siblings.indexOf(file) / siblings.length };
-    });
-    return placed.sort((a, b) => a.share - b.share).map(({ file }) => file);
+    return (await super.sort(files)).toSorted((a, b) => rank(a) - rank(b));
   }
 }
 
@@ -88,16 +76,10 @@ export default defineConfig({
         // As many as `apart.ts` lets run at a time: the others would only wait, and look slow.
         maxConcurrency: 2,
       }),
-      define("cluster", ["test/cluster/**/*.test.ts"], 300_000, {
-        maxWorkers: clustersAtOnce,
-        exclude: [first, ...withBrowser],
-      }),
-      define("cluster-first", [first], 300_000),
-      // After the containers: Chromium drops its connections whenever the engine makes a network.
-      define("cluster-browser", withBrowser, 300_000, { sequence: { groupOrder: 1 } }),
-      define("containers", ["test/containers/**/*.test.ts"], 600_000, {
-        maxWorkers: clustersAtOnce,
-      }),
+      // A test with real processes waits half of its time, and one with containers more.
+      define("cluster", ["test/cluster/**/*.test.ts"], 300_000, { maxWorkers: 4 }),
+      // An engine has networks for a few clusters only.
+      define("containers", ["test/containers/**/*.test.ts"], 600_000, { maxWorkers: 3 }),
     ],
   },
 });
