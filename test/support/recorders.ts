@@ -13,7 +13,10 @@ export function recordingLog(): { readonly log: Log; readonly lines: readonly Lo
     lines.push({ level, fields, sentence });
   };
   const log: Log = {
-    debug: at("debug"),
+    debug(fields, sentence) {
+      // There is one for every request to the chain.
+      if (sentence !== "the chain was asked") at("debug")(fields, sentence);
+    },
     info: at("info"),
     warn: at("warn"),
     error: at("error"),

@@ -77,7 +77,9 @@ async function liveLong(): Promise<Life> {
   const directory = freshDirectory();
   const { journal } = await open(directory);
   for (const entry of entries) await journal.write([appending([entry])]);
-  for (const of of [1, 2, 3]) await journal.write([{ kind: "promise", promised: promised(of) }]);
+  for (const term of [1, 2, 3]) {
+    await journal.write([{ kind: "promise", promised: promised(term) }]);
+  }
   await journal.close();
   return {
     files: filesIn(directory),
