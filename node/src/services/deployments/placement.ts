@@ -1,5 +1,6 @@
 /** Starts and stops replicas: after any change, it looks at all deployments once. */
 import type { Effect, Timer } from "../../framework/service.ts";
+import type { Rows } from "../../framework/tables.ts";
 import { nobodyCan, type Placing, place, publishedBy, type Start } from "./chooseMembers.ts";
 import { isDone, nextStep, type Step } from "./rollout.ts";
 import { placeOf, type Question } from "./sealedRoom.ts";
@@ -110,7 +111,7 @@ function whyUnresolved(c: Books, { name }: Deployment): string | null {
 /** Whether stopping these replicas, besides those that stop anyway, makes room for one more. */
 function isOfHelp(c: Placing, deployment: Deployment, { stop }: Step): boolean {
   const ending = stop.map(({ id }) => `${deployment.name}/${id}`);
-  const replicas = new Map(
+  const replicas = rowsOf(
     [...c.replicas.entries()].filter(([at, { wanted }]) => wanted && !ending.includes(at)),
   );
   const { members, verdicts, volumes, cluster } = c;
@@ -123,6 +124,17 @@ function isOfHelp(c: Placing, deployment: Deployment, { stop }: Step): boolean {
   );
   // A member with sealed capacity is asked once they have stopped.
   return placed.starts.length + placed.toAsk.length > 0;
+}
+
+/** A `Map` has the type of rows too, but its `entries` ignores the prefix. */
+function rowsOf<Row>(entries: readonly [string, Row][]): Rows<Row> {
+  const rows = new Map(entries);
+  return {
+    get: (id) => rows.get(id),
+    has: (id) => rows.has(id),
+    entries: (prefix = "") => entries.filter(([id]) => id.startsWith(prefix)).values(),
+    size: rows.size,
+  };
 }
 
 /** Why no more of them can start; null if nothing prevents it. */

@@ -67,6 +67,14 @@ test("an update ends one replica at a time", async () => {
   ).toEqual(["healthy", "healthy", "stopping"]);
 });
 
+test("an update goes on beside the replicas of other deployments", async () => {
+  const { call, deploy, settle, replicas, shown } = await running(1);
+  await call("POST /deploy", { name: "shop", image, replicas: 3 });
+  await deploy({ env: { VERSION: "2" } });
+  await settle();
+  expect(replicas()).toMatchObject([{ generation: (await shown()).generation }]);
+});
+
 test("a replica stays with a silent member, and no update ends another one meanwhile", async () => {
   const { deploy, miss, say, replicas, shown } = await running(2);
   const before = replicas();
