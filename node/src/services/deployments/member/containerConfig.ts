@@ -101,7 +101,11 @@ export function containerFor(replica: Replica): object {
   };
 }
 
-/** In-memory folders: `/tmp`, and all others that the container may write to. */
+/**
+ * In-memory folders: `/tmp`, and all others that the container may write to.
+ *
+ * @throws Error if one of the image's would hide a part of a volume, so that each restart loses its data
+ */
 function inMemory(
   { template, volumes, mounts }: Replica,
   memoryMb: number,
@@ -109,7 +113,16 @@ function inMemory(
   const resolved = (paths: readonly string[]) => paths.map((path) => posix.resolve("/", path));
   const executable = resolved(template.executable ?? []);
   const folders = ["/tmp", ...resolved([...template.writable, ...volumes]), ...executable];
-  const mounted = [socketMount, ...resolved(mounts.map(({ path }) => path))];
+  const onDisk = resolved(mounts.map(({ path }) => path));
+  const mounted = [socketMount, ...onDisk];
+  const meant = [...mounted, ...resolved(template.writable), ...executable];
+  for (const path of resolved(volumes).filter((each) => !meant.includes(each))) {
+    const around = onDisk.find((each) => path.startsWith(`${each}/`));
+    if (around === undefined) continue;
+    throw new Error(
+      `its image declares ${path} as a volume, so data there would be in memory, not on the volume at ${around}: expected a volume at ${path}, or that folder in writable`,
+    );
+  }
   const options = `rw,nosuid,nodev,mode=1777,size=${memoryMb}m`;
   return Object.fromEntries(
     folders

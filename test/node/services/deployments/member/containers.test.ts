@@ -101,3 +101,19 @@ test("a container has lost a folder that was removed and made anew", async () =>
     ...[true, true, false],
   ]);
 });
+
+test("a folder that the image declares hides no part of a volume, unless the owner asks for that", async () => {
+  const make = (path: string, its: object = {}) =>
+    makeContainer(hostOfOne(), {
+      ...making,
+      template: specOf(its),
+      image,
+      volumes: ["/var/lib/db/data/"],
+      mounts: [{ volume: "data", path }],
+    });
+  await expect(make("/var/lib/db")).rejects.toThrow("expected a volume at /var/lib/db/data,");
+  expect(await make("/var/lib/db", { writable: ["/var/lib/db/data"] })).toBe("1");
+  for (const path of ["/var/lib/db/data", "/var/lib/db/data/own", "/var/lib/d"]) {
+    expect(await make(path)).toBe("1");
+  }
+});
