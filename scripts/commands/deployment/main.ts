@@ -15,7 +15,7 @@ import { follow } from "./follow.ts";
 import { forward } from "./forward.ts";
 import { type Cluster, composedAt, openCluster, type Where } from "./open.ts";
 import { removeDeployment, removeVolumes } from "./remove.ts";
-import { requestFor } from "./request.ts";
+import { requestFor, requireAccepted } from "./request.ts";
 import { eventsOf, listText, planText, textOf } from "./show.ts";
 import { membersOf, statsOf, versionsOf, volumesOf } from "./tables.ts";
 import { adviceFor, deploymentOf, untilHealthy } from "./wait.ts";
@@ -50,7 +50,9 @@ function requestsFor(cluster: Cluster, all: readonly Wanted[]) {
 /** Runs one after the other, and ends at the first that does not get healthy. */
 async function deploy(cluster: Cluster, all: readonly Wanted[], timeout: number) {
   const outputs: CommandOutput[] = [];
-  for (const { name, body, whole, kept, changes, isWhole } of await requestsFor(cluster, all)) {
+  const requests = await requestsFor(cluster, all);
+  if (requests.length > 1) await requireAccepted(cluster, requests);
+  for (const { name, body, whole, kept, changes, isWhole } of requests) {
     if (changes !== null) complain(diffText(name, changes));
     sayKept(name, kept);
     if (isWhole && changes !== null) {

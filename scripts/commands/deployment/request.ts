@@ -48,6 +48,24 @@ export async function requestFor(
   };
 }
 
+/**
+ * Only the members know their front ports, so each request gets a dry run there.
+ *
+ * @throws Error that names the first deployment that they would refuse
+ */
+export async function requireAccepted(
+  { call }: Pick<Cluster, "call">,
+  requests: readonly { readonly name: string; readonly whole: SpecInput }[],
+): Promise<void> {
+  for (const { name, whole: body } of requests) {
+    await call("POST /api/v1/deployments/:name/plan", { params: { name }, body }).catch((error) => {
+      if (!(error instanceof RefusedError)) throw error;
+      const why = error.problem.detail ?? error.message;
+      throw new Error(`nothing was changed, because of ${name}: ${why}`, { cause: error });
+    });
+  }
+}
+
 /** What a Compose file cannot say stays as it is. Whatever it leaves out of the rest goes back to its default. */
 function beyondCompose(before: DeploymentSpec): DeploymentSpec {
   const { atMostOnce, stopAfterDisconnectMs } = before.policy;

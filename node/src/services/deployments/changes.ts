@@ -2,6 +2,7 @@
 import { fromSnakeCase } from "../../framework/alias.ts";
 import type { Served, Timer } from "../../framework/service.ts";
 import type { Rows } from "../../framework/tables.ts";
+import { type PortRange, requireFreeFronts } from "./front/fronts.ts";
 import { lookSoon, stop } from "./placement.ts";
 import { type DeploymentSpec, deploymentSpec, over, sameTemplate } from "./spec.ts";
 import {
@@ -118,12 +119,18 @@ export function scaled(c: Named & { readonly body: { readonly replicas: number }
  *
  * @param number the version's; null for the last healthy one before this
  */
-export function rollBack(c: Asking & Named, number: string | null, look: Timer<null>) {
+export function rollBack(
+  c: Asking & Named,
+  number: string | null,
+  frontPorts: PortRange | null,
+  look: Timer<null>,
+) {
   const deployment = knownIn(c);
   const { spec } = deployment;
   const former = formerIn(versionToRun(c, deployment, number));
   const back = { ...deployment, ...former, by: c.caller, changedMs: c.now, wasHealthy: true };
   const wanted = specOf({ ...former.spec, replicas: spec.replicas }, c.refuse);
+  requireFreeFronts(c, deployment.name, wanted, frontPorts);
   return run(c, { ...back, spec: wanted }, look);
 }
 

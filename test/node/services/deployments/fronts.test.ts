@@ -88,6 +88,16 @@ test.each([
   ]);
 });
 
+test("a rollback takes no port that another deployment has by now, and a plan says so too", async () => {
+  const { call, become } = await startWeb();
+  await become("healthy");
+  await call("PUT /api/v1/deployments/:name", { image });
+  expect((await call("POST /deploy", { name: "shop", ...serving(80) })).status).toBe(200);
+  const refused = { status: 409, body: { code: "front.taken" } };
+  expect(await call("POST /api/v1/deployments/:name/rollback")).toMatchObject(refused);
+  expect(await call("POST /api/v1/deployments/:name/plan", serving(80))).toMatchObject(refused);
+});
+
 test("members without FRONT_PORTS say that a front needs it", async () => {
   const { status, body } = await createFleet().call("POST /deploy", serving(80));
   expect([status, body.detail]).toEqual([409, expect.stringContaining("FRONT_PORTS=9000-9009")]);

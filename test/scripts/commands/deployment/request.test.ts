@@ -3,7 +3,7 @@ import { RefusedError } from "../../../../node/client/index.ts";
 import { deploymentSpec } from "../../../../node/src/services/deployments/spec.ts";
 import { parseImageOptions } from "../../../../scripts/commands/deployment/cli.ts";
 import type { Cluster } from "../../../../scripts/commands/deployment/open.ts";
-import { requestFor } from "../../../../scripts/commands/deployment/request.ts";
+import { requestFor, requireAccepted } from "../../../../scripts/commands/deployment/request.ts";
 
 import { wantedOf } from "../../../../scripts/commands/deployment/wanted.ts";
 
@@ -63,4 +63,12 @@ test.each([
 test("a new one keeps nothing, and has its secrets sealed", async () => {
   const { whole, kept } = await requestFor(clusterWith(null), { ...wanted, secrets: { A: "1" } });
   expect([whole, kept]).toEqual([{ ...wanted.settings, sealedEnv: "sealed" }, []]);
+});
+
+test("a service that the members would refuse is named before any is changed", async () => {
+  const requests = [{ name: "web", whole: { image: "web:2" } }];
+  await requireAccepted(clusterWith({}), requests);
+  await expect(requireAccepted(clusterWith(null), requests)).rejects.toThrow(
+    "nothing was changed, because of web: ",
+  );
 });

@@ -31,7 +31,7 @@ type Tables = {
   readonly members: Rows<Member>;
 };
 
-/** The fronts by their ports. A rollback or a contract can give two deployments one port: the older one keeps it. */
+/** The fronts by their ports. A contract can give two deployments one port: the older one keeps it. */
 export function frontsIn(c: Tables, range: PortRange): ReadonlyMap<number, Front> {
   const all = [...c.deployments.entries()].map(([, deployment]) => deployment);
   const specs = [...all, ...all.flatMap(({ name }) => c.formers.get(name) ?? [])];
