@@ -24,8 +24,8 @@ type Network = {
 
 const bridge = "com.docker.network.bridge";
 const exists = 409;
-/** Reserved for examples, and routed nowhere. */
-const noMachine = "192.0.2.1";
+/** IPv4's dummy address (RFC 7600), which is never a destination. Sandboxes do use the ranges for examples. */
+const noMachine = "192.0.0.8";
 
 /** @param node part of the networks' names @param label by which this member finds its own */
 export function networksOf(engine: Engine, node: string, label: string): Networks {
@@ -40,7 +40,9 @@ export function networksOf(engine: Engine, node: string, label: string): Network
         ...(kind === "linked" && { "com.docker.network.host_ipv4": noMachine }),
       };
       const [key = "", value = ""] = label.split("=");
-      const body = { Name, Driver: "bridge", Options, Labels: { [key]: value } };
+      // An engine may turn IPv6 on by default, and would give those packets the machine's own address.
+      const families = kind === "linked" && { EnableIPv6: false };
+      const body = { Name, Driver: "bridge", Options, Labels: { [key]: value }, ...families };
       const query = { filters: JSON.stringify({ label: [label] }) };
       const find = async () => {
         const all = await engine.json<readonly Network[]>("GET", "/networks", { query });
