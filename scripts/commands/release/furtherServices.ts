@@ -11,11 +11,12 @@ import { UsageError } from "../../lib/command.ts";
 import { reasonOf } from "../../lib/failure.ts";
 import { isByDigest } from "./image.ts";
 
+const nodePorts = [8_080, 8_181];
 const sharedPort = z
   .int()
   .min(1)
   .max(65_535)
-  .refine((port) => port !== 8_080 && port !== 8_181, "the node listens there; expected another");
+  .refine((port) => !nodePorts.includes(port), "the node listens there; expected another");
 const mount = z.union([
   z.string(),
   z.looseObject({ type: z.string(), source: z.string().optional() }),
@@ -135,7 +136,7 @@ function problemsOf(
   { image, ...service }: FurtherService,
   file: FurtherServices,
 ): readonly string[] {
-  const { environment = [], depends_on: needed = [], volumes = [] } = service;
+  const { environment = [], depends_on: needed = [], volumes = [], ports = [] } = service;
   const isFixed = connectImage.test(image) || (isByDigest(image) && !image.includes("$"));
   const unset = Array.isArray(environment)
     ? environment.filter((entry) => !entry.includes("="))
@@ -150,9 +151,24 @@ function problemsOf(
     ),
     ...unset.map((name) => `environment.${name}: the host would choose it; expected a value`),
     ...strangers.map((name) => `depends_on: there is no service ${name}`),
+    ...nodePorts
+      .filter((port) => ports.some((each) => hasPort(each, port)))
+      .map((port) => `ports: ${port} is the node's, inside and outside; expected another`),
     ...volumes.flatMap((each) => mountProblemsOf(each, file)),
     ...Object.entries(service).flatMap(([field, value]) => valueProblemsIn(value, field)),
   ];
+}
+
+/** Whether an entry of `ports`, short or long, has that TCP port on either side. */
+function hasPort(entry: unknown, port: number): boolean {
+  const { published, target, protocol = "tcp" } = Object(entry) as Record<string, unknown>;
+  const short = typeof entry === "object" ? `${published}:${target}/${protocol}` : `${entry}`;
+  const [sides = "", kind = "tcp"] = short.split("/");
+  const ranges = sides.split(":").slice(-2);
+  return ranges.some((range) => {
+    const [first, last = first] = range.split("-");
+    return kind === "tcp" && Number(first) <= port && port <= Number(last);
+  });
 }
 
 function mountProblemsOf(
