@@ -1,12 +1,12 @@
 /** `job`: posts work with a reward, shows, judges and settles it, and reports good workers to other chains. */
 import { exitCodes, type Result } from "../../lib/command.ts";
-import { keyIn } from "../../lib/key.ts";
 import { complain, say } from "../../lib/terminal.ts";
+import type { Market } from "../work/market.ts";
 import { callOff } from "./cancel.ts";
 import { parseJobOptions, type Task } from "./cli.ts";
 import { finish } from "./finish.ts";
 import { showLog } from "./logs.ts";
-import { openJobs, openToLook, openWith, type Where } from "./open.ts";
+import { openJobs, openToLook, openToSign, type Where } from "./open.ts";
 import { filesOf, type Parts, post } from "./post.ts";
 import { createReputationBook } from "./reputation.ts";
 import {
@@ -43,7 +43,7 @@ async function carryOut(where: Where, task: Task): Promise<Told> {
       return unschedule((await openToLook(where)).market, task.name);
     case "schedule":
       await filesOf(task.work);
-      return schedule(await openWith(where, await keyIn(where.key)), task);
+      return schedule(await openToSign(where), task);
     case "post": {
       const { wanted } = task;
       await filesOf(wanted);
@@ -63,6 +63,7 @@ async function carryOut(where: Where, task: Task): Promise<Told> {
     }
     case "confirm":
     case "dispute":
+      return judge((await openToSign(where)).market, task);
     case "cancel":
     case "settle":
     case "reputation":
@@ -72,24 +73,26 @@ async function carryOut(where: Where, task: Task): Promise<Told> {
   }
 }
 
-type Decision = Extract<Task, { kind: "confirm" | "dispute" | "cancel" | "settle" | "reputation" }>;
+async function judge(
+  market: Market,
+  task: Extract<Task, { kind: "confirm" | "dispute" }>,
+): Promise<Told> {
+  const { id } = task;
+  if (task.kind === "confirm") {
+    await market.speak("POST /api/v1/jobs/:id/confirm", { quality: task.quality }, { id });
+    return { document: { id }, text: `${id} is confirmed.` };
+  }
+  await market.speak("POST /api/v1/jobs/:id/dispute", { reason: task.reason }, { id });
+  return {
+    document: { id },
+    text: `${id} is disputed: an arbiter decides. Where none does, its worker and you have half of the reward each.`,
+  };
+}
+
+type Decision = Extract<Task, { kind: "cancel" | "settle" | "reputation" }>;
 
 async function decide(parts: Parts, task: Decision): Promise<Told> {
-  const { market } = parts;
   switch (task.kind) {
-    case "confirm": {
-      const { id, quality } = task;
-      await market.speak("POST /api/v1/jobs/:id/confirm", { quality }, { id });
-      return { document: { id }, text: `${id} is confirmed.` };
-    }
-    case "dispute": {
-      const { id, reason } = task;
-      await market.speak("POST /api/v1/jobs/:id/dispute", { reason }, { id });
-      return {
-        document: { id },
-        text: `${id} is disputed: an arbiter decides. Where none does, its worker and you have half of the reward each.`,
-      };
-    }
     case "cancel":
       return { document: { id: task.id }, text: await callOff(parts, task.id) };
     case "settle": {

@@ -37,7 +37,7 @@ export function openToLook(place: Place) {
 }
 
 /** Asks the chain nothing, so it works while that is down. */
-export async function openWith({ dataDir, ...where }: Place, privateKey: string) {
+async function openWith({ dataDir, ...where }: Place, privateKey: string) {
   const local = () => recordOfRunning(layoutOf(dataDir));
   const members = where.cluster ?? localMembers(dataDir);
   const rpc = patientEndpoint(where.rpc ?? rpcUrlOf(local().basePort), callMsMax);
@@ -50,11 +50,16 @@ export async function openWith({ dataDir, ...where }: Place, privateKey: string)
   return { market, rpc, content: contentOf(market) };
 }
 
-export async function openJobs(where: Where) {
+/** For signed calls to the cluster, which work while the chain is down. */
+export async function openToSign(where: Where) {
   // No key is made if no local cluster runs.
   const cluster = where.cluster ?? localMembers(where.dataDir);
   const privateKey = await keyIn(where.key);
-  const { market, rpc, content } = await openWith({ ...where, cluster }, privateKey);
+  return { ...(await openWith({ ...where, cluster }, privateKey)), privateKey };
+}
+
+export async function openJobs(where: Where) {
+  const { market, rpc, content, privateKey } = await openToSign(where);
   const account = accountOf(privateKey, rpc);
   if (await endow(account, rpc)) say(`a development chain: ${account.address} got 10 ether`);
   const book =

@@ -101,7 +101,12 @@ export async function post(
   try {
     await untilKnown(market, id);
     await bring(parts, id, files);
-    say(`${files.all.size} files are kept by the members, by their CIDs`);
+    const { size } = files.all;
+    say(
+      size === 1
+        ? "1 file is kept by the members, by its CID"
+        : `${size} files are kept by the members, by their CIDs`,
+    );
     await market.ask("POST /api/v1/jobs/:id/description", { params: { id }, body: body });
   } catch (error) {
     const wayOut = `"job cancel ${id}" calls it off`;

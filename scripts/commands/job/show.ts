@@ -8,7 +8,7 @@ import { columns } from "../../lib/columns.ts";
 import type { Content } from "../work/content.ts";
 import type { Market } from "../work/market.ts";
 import { feeOf } from "./book.ts";
-import { pathsOf, writeResult } from "./result.ts";
+import { pathsOf, type Unwritten, writeResult } from "./result.ts";
 
 export type Shown = {
   readonly id: string;
@@ -46,6 +46,8 @@ export type Looked = Shown & {
   readonly output: string | null;
   /** The fee in percent of everything that the creator paid; null: the chain does not say. */
   readonly feePercent: number | null;
+  /** Paths that `--dir` left out; absent if there are none. */
+  readonly unwritten?: readonly Unwritten[];
 };
 
 export const jobOf = (market: Pick<Market, "ask">, id: string): Promise<Shown> =>
@@ -75,15 +77,16 @@ export async function look(
 ): Promise<Looked> {
   const job = await jobOf(market, id);
   const output = await outputOf(market, id);
-  if (dir !== undefined) await writeResult(content, byCid ? { result: job.result } : job, dir);
+  const files = byCid ? { result: job.result } : job;
+  const unwritten = dir === undefined ? [] : await writeResult(content, files, dir);
   const { chain } = job;
   const feePercent = chain === null ? 0 : await feeOf(rpc, chain.book, id).catch(() => null);
-  return { ...job, output, feePercent };
+  return { ...job, output, feePercent, ...(unwritten.length > 0 && { unwritten }) };
 }
 
 export function textOf(job: Looked): string {
   const { id, status, worker, progress, reward, token, feePercent } = job;
-  const { lastError, disputeReason, output } = job;
+  const { lastError, disputeReason, output, unwritten = [] } = job;
   const paid = token === null ? Value.formatEther(BigInt(reward)) : `${reward} of ${token}`;
   const rows: readonly (readonly [string, string | null])[] = [
     ["state", `${status}: ${nextOf(job)}`],
@@ -98,6 +101,7 @@ export function textOf(job: Looked): string {
     ...pathsOf(job).map(
       ({ cid, path }) => ["result", path === cid ? cid : `${cid}  ${path}`] as const,
     ),
+    ...unwritten.map(({ path, reason }) => ["only by CID", `${path}: ${reason}`] as const),
   ];
   const known = rows.flatMap(([name, text]) => (text ? [[name, text]] : []));
   const printed = output === null || output === "" ? [] : ["it printed:", output.trimEnd()];
@@ -126,7 +130,7 @@ function nextOf(job: Shown): string {
       return `it waits for a worker${other}, and can be handed in ${until}`;
     }
     case "submitted":
-      return `look at the result ${until}; then it is paid unless you dispute it`;
+      return `look at the result ${until}; then it is ${chain === null ? "confirmed" : "paid"} unless you dispute it`;
     case "disputed":
       return `an arbiter can decide ${until}; then its worker and creator have half of the reward each`;
     case "confirmed":

@@ -56,7 +56,8 @@ function sceneOf({ nodes, rpcUrl, layout: { dataDir } }: Cluster) {
       (await run<{ id: string }>("post", "--reward", "0.01", ...args)).id,
     /** Later tests expect that the contract holds no money. */
     async settle(...ids: readonly string[]) {
-      for (const id of ids) await run("confirm", id);
+      // Judging a result needs no chain.
+      for (const id of ids) await run("--rpc", "http://127.0.0.1:1", "confirm", id);
       for (const id of ids) await run("settle", id);
     },
   };

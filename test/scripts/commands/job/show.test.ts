@@ -1,4 +1,4 @@
-import { readdir, readFile, writeFile } from "node:fs/promises";
+import { readdir, readFile, symlink, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import * as AbiFunction from "ox/AbiFunction";
 import { expect, test } from "vitest";
@@ -103,20 +103,37 @@ test("the files of a result are what their CIDs say, or are not written", async 
   expect(await readFile(join(dir, cid), "utf8")).toBe("7");
 });
 
-test("they get their names, unless that would hide a file, leave the folder or replace another", async () => {
+async function written(name: string, dir: string, byCid = false) {
+  const job = { ...shown, result: [await cidOf(own)], resultNames: [name] };
+  const looked = await look(marketWith(job, null, own), { id: "c1", dir, byCid });
+  return { text: textOf(looked), files: (await readdir(dir, { recursive: true })).sort() };
+}
+
+test("they get their names beside their CIDs, unless that would hide a file or leave the folder", async () => {
   const cid = await cidOf(own);
-  const written = async (name: string, dir: string, byCid = false) => {
-    const job = { ...shown, result: [cid], resultNames: [name] };
-    await look(marketWith(job, null, own), { id: "c1", dir, byCid });
-    return readdir(dir, { recursive: true });
-  };
   const dir = await temporaryDir();
-  for (const _ of ["first", "again"]) expect(await written("a/b", dir)).toEqual(["a", "a/b"]);
-  await writeFile(join(dir, "creator.key"), "mine");
-  await expect(written("creator.key", dir)).rejects.toThrow("holds something else");
-  expect(await readFile(join(dir, "creator.key"), "utf8")).toBe("mine");
-  for (const name of ["../a", ".git/config"]) {
-    expect(await written(name, await temporaryDir())).toEqual([cid]);
+  for (const _ of ["first", "again"]) {
+    const { text, files } = await written("a/b", dir);
+    expect(files).toEqual(["a", "a/b", cid]);
+    expect(text).not.toContain("only by CID");
   }
-  expect(await written("a", await temporaryDir(), true)).toEqual([cid]);
+  expect(await readFile(join(dir, "a/b"), "utf8")).toBe("7");
+  for (const name of ["../a", ".git/config"]) {
+    expect((await written(name, await temporaryDir())).files).toEqual([cid]);
+  }
+  expect((await written("a", await temporaryDir(), true)).files).toEqual([cid]);
 });
+
+test.for(["creator.key", "creator.key/a", "link/a", "dangling", "é".repeat(200)])(
+  "a name that cannot be written (%#) harms nothing, and its file is there by CID",
+  async (name) => {
+    const [dir, outside] = [await temporaryDir(), await temporaryDir()];
+    await writeFile(join(dir, "creator.key"), "mine");
+    await symlink(outside, join(dir, "link"));
+    await symlink(join(outside, "new"), join(dir, "dangling"));
+    expect((await written(name, dir)).text).toContain(`only by CID  ${name}: `);
+    expect(await readFile(join(dir, await cidOf(own)), "utf8")).toBe("7");
+    expect(await readFile(join(dir, "creator.key"), "utf8")).toBe("mine");
+    expect(await readdir(outside)).toEqual([]);
+  },
+);
