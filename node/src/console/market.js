@@ -92,7 +92,8 @@ function figures() {
       element.hidden = jobs === 0;
       const { confirmed: done, cancelled, failed, expired, ...others } = byStatus;
       const ended = done + cancelled + failed + expired;
-      const states = Object.entries(others).filter(([, many]) => many > 0);
+      const { length: open, postponed } = queue;
+      const states = Object.entries({ ...others, open, postponed }).filter(([, many]) => many > 0);
       const listed = states.map(([state, many]) => `${count(many)} ${state}`).join(", ");
       const since = queue.oldestMs === null ? "" : `; the oldest waits ${duration(queue.oldestMs)}`;
       underWay.show(count(jobs - ended), (listed || "none waits, none is worked at") + since);

@@ -77,12 +77,13 @@ export const jobs = withSchedules(base)
     {
       open,
       about:
-        "jobs offered to a worker, then others that it may claim; without a worker, all open jobs",
+        "jobs offered to a worker, then others that it may claim; without a worker, all open jobs that are not postponed",
       query: z.object({ worker: address.optional(), limit: page.limit }),
     },
     function* (c) {
       const { worker: by, limit } = c.query;
-      if (by === undefined) return yield* listed(c, { status: "open", skip: 0, limit });
+      if (by === undefined)
+        return yield* listed(c, { status: "open", isDue: true, skip: 0, limit });
       const worker = workerAt(c, by);
       return availableTo(c, worker)
         .slice(0, limit)
@@ -92,12 +93,14 @@ export const jobs = withSchedules(base)
   .query(
     "GET /api/v1/jobs/stats/overview",
     { open, about: "totals over all jobs", returns: overview },
-    (c) => ({
-      ...overviewOf(c.totals.get() ?? noTotals),
-      ...amountsOf(c),
-      queue: queueOf(c),
-      capacity: usageOf(c),
-    }),
+    function* (c) {
+      return {
+        ...overviewOf(c.totals.get() ?? noTotals),
+        ...amountsOf(c),
+        queue: yield* queueOf(c),
+        capacity: usageOf(c),
+      };
+    },
   )
   .command(
     "POST /api/v1/jobs/plan",

@@ -97,6 +97,7 @@ export const overview = z.object({
   queue: z.object({
     length: many("jobs that wait for a worker"),
     oldestMs: z.number().nullable().describe("how long the first of them does"),
+    postponed: many("other open jobs, which wait for jobs or for a time"),
   }),
   capacity: z.object({
     usedShare: z

@@ -49,6 +49,10 @@ export function postponementOf(c: Pick<Tables, "postponed">, job: Job): Postpone
   return row?.funding === (job.chain?.funding ?? null) ? row : null;
 }
 
+function isPostponed(c: Pick<Tables, "postponed">, job: Job): boolean {
+  return job.status === "open" && Boolean(postponementOf(c, job)?.description);
+}
+
 export function namesOf(c: Pick<Tables, "resultNames">, job: Job): readonly string[] | null {
   const row = job.result.length === 0 ? undefined : c.resultNames.get(job.id);
   return row?.fence === job.fence ? row.names : null;
@@ -88,13 +92,33 @@ export function newsOf<Row>(table: Rows<Row>): Rows<Row> {
   return Object.setPrototypeOf({ entries: () => [].values() }, table);
 }
 
-/** The queue of open jobs. `oldestMs`: how long the first one has waited, apart from paused ones. */
-export function queueOf(c: Pick<Tables, "jobs" | "lookup" | "totals" | "now">) {
-  const [, id] = c.lookup.entries("status/open/").next().value ?? [];
-  return {
-    length: c.totals.get()?.byStatus.open ?? 0,
-    oldestMs: id === undefined ? null : c.now - jobAt(c, id).createdMs,
-  };
+/** The queue of open jobs, without postponed ones. `oldestMs`: how long the first one that is not paused has waited. */
+export function* queueOf(
+  c: Pick<Tables, "jobs" | "lookup" | "totals" | "postponed" | "history" | "now">,
+): Steps<{ length: number; postponed: number; oldestMs: number | null }> {
+  let [looked, postponed] = [0, 0];
+  for (const [, id] of c.lookup.entries("postponed/")) {
+    if (isPostponed(c, jobAt(c, id))) postponed += 1;
+    looked += 1;
+    if (looked % jobsAtOnce === 0) yield;
+  }
+  const counts = { length: (c.totals.get()?.byStatus.open ?? 0) - postponed, postponed };
+  for (const [, id] of c.lookup.entries("status/open/")) {
+    const job = jobAt(c, id);
+    if (!isPostponed(c, job)) return { ...counts, oldestMs: c.now - queuedMsOf(c, job) };
+    looked += 1;
+    if (looked % jobsAtOnce === 0) yield;
+  }
+  return { ...counts, oldestMs: null };
+}
+
+/** A job that was postponed joins the queue when its turn comes. */
+function queuedMsOf(c: Pick<Tables, "postponed" | "history">, job: Job): number {
+  if (postponementOf(c, job) === null) return job.createdMs;
+  for (const [, { event, atMs }] of c.history.entries(`${job.id}/`)) {
+    if (event === "ready" && atMs >= job.createdMs) return atMs;
+  }
+  return job.createdMs;
 }
 
 const completed: readonly string[] = ["submitted", "disputed", "confirmed"];
@@ -105,7 +129,7 @@ const jobsAtOnce = 50;
 /** Jobs in the order in which they came. It runs in steps, because thousands may not match. */
 export function* listed(
   c: Described,
-  { skip, limit, ...filter }: z.output<typeof wanted>,
+  { skip, limit, ...filter }: z.output<typeof wanted> & { readonly isDue?: true },
 ): Steps<ReturnType<typeof viewOf>[]> {
   const { creator, worker, unsettled, minReward, minReputation } = filter;
   const wantedStatus = filter.status === "pending" ? "open" : filter.status;
@@ -129,6 +153,7 @@ export function* listed(
     if (minReward !== undefined && BigInt(jobAt(c, id).reward) < BigInt(minReward)) continue;
     if (minReputation !== undefined && jobAt(c, id).minReputation < minReputation) continue;
     if (isCompleted && !completed.includes(jobAt(c, id).status)) continue;
+    if (filter.isDue && isPostponed(c, jobAt(c, id))) continue;
     passed += 1;
     if (passed > skip) found.push(viewOf(c, jobAt(c, id)));
   }

@@ -50,11 +50,30 @@ test("while its creator has a job wait, nobody breaks a promise", async () => {
 
 test("the queue has a length and an age", async () => {
   const { cluster, create, overview } = open();
-  expect(overview().queue).toEqual({ length: 0, oldestMs: null });
+  expect(overview().queue).toEqual({ length: 0, postponed: 0, oldestMs: null });
   create();
   await cluster.advance(7_000);
   create();
-  expect(overview().queue).toEqual({ length: 2, oldestMs: 7_000 });
+  expect(overview().queue).toEqual({ length: 2, postponed: 0, oldestMs: 7_000 });
+});
+
+test("a postponed job joins the queue when its turn comes", async () => {
+  const { cluster, create, get, register, say, overview, claim } = open();
+  register(ann);
+  const first = create();
+  const fence = claim(first);
+  const [, calledOff] = [
+    create({ after: [first], minReputation: 1_000 }),
+    create({ after: [first] }),
+  ];
+  say(creator, `POST /api/v1/jobs/${calledOff}/cancel`);
+  expect(overview().queue).toEqual({ length: 0, postponed: 1, oldestMs: null });
+  expect(get("/api/v1/jobs/available")).toEqual([]);
+  await cluster.advance(20_000);
+  say(ann, `POST /api/v1/jobs/${first}/complete`, { fence, exitCode: 0, result: [] });
+  say(creator, `POST /api/v1/jobs/${first}/confirm`, { quality: 90 });
+  await cluster.advance(3_000);
+  expect(overview().queue).toEqual({ length: 1, postponed: 0, oldestMs: 2_000 });
 });
 
 test("of what workers offer, the part that jobs take is counted as time goes on", async () => {
