@@ -7,6 +7,7 @@
 import { type IncomingMessage, STATUS_CODES } from "node:http";
 import type { Duplex } from "node:stream";
 import { type WebSocket, WebSocketServer } from "ws";
+import { networkOfClient } from "../clientAddress.ts";
 
 /** For all streams together. */
 const unsentBytesMax = 32 * 1_024 * 1_024;
@@ -21,6 +22,21 @@ export function serveTableSockets(
   streamsMax = 256,
 ) {
   const server = new WebSocketServer({ noServer: true, maxPayload: 1, perMessageDeflate: false });
+  /** The network of each client, oldest client first. */
+  const networks = new Map<WebSocket, string>();
+
+  /** At the limit, a network with at least two streams more than this one loses its oldest. */
+  function findPlace(network: string): boolean {
+    if (networks.size < streamsMax) return true;
+    const byNetwork = Map.groupBy(networks.keys(), (client) => networks.get(client));
+    const most = [...byNetwork.values()].reduce((a, b) => (b.length > a.length ? b : a));
+    const [oldest] = most;
+    if (oldest === undefined || most.length < (byNetwork.get(network)?.length ?? 0) + 2)
+      return false;
+    networks.delete(oldest);
+    oldest.terminate();
+    return true;
+  }
 
   /** The clients with the most unsent bytes are cut off first. */
   function makeRoom(): void {
@@ -60,8 +76,11 @@ export function serveTableSockets(
       const stop = () => void reader.cancel().catch(() => undefined);
       if (socket.destroyed) return stop();
       socket.once("close", stop);
-      if (server.clients.size >= streamsMax) return refuse(socket, 503, tooMany);
+      const network = networkOfClient(request);
+      if (!findPlace(network)) return refuse(socket, 503, tooMany);
       server.handleUpgrade(request, socket, head, (client) => {
+        networks.set(client, network);
+        client.once("close", () => networks.delete(client));
         client.on("error", () => client.terminate());
         pass(reader, client).catch(() => client.terminate());
       });

@@ -61,8 +61,8 @@ export async function fetchCollateral(
     get(`tdx/certification/v4/tcb?fmspc=${fmspc.toUpperCase()}`),
     get("tdx/certification/v4/qe/identity?update=standard"),
   ]);
-  const tcbInfo = tcbInfoAnswer.parse(JSON.parse(tcb.body.toString()));
-  const qeIdentity = qeIdentityAnswer.parse(JSON.parse(identity.body.toString()));
+  const tcbInfo = tcbInfoAnswer.parse(jsonIn(tcb));
+  const qeIdentity = qeIdentityAnswer.parse(jsonIn(identity));
   return collateralSchema.parse({
     // The signature covers only this member's text, which has no spaces and
     // only one form for each number.
@@ -112,6 +112,15 @@ async function expectFound(what: string, pending: Promise<Answer>): Promise<Answ
   const answer = await pending;
   if (answer.status !== 200) throw new Error(`${what}: status ${answer.status}, expected 200`);
   return answer;
+}
+
+/** The parser's own error quotes the answer, which may repeat a key in the URL. Anyone can read why the PCCS is away. */
+function jsonIn({ body }: Answer): unknown {
+  try {
+    return JSON.parse(body.toString());
+  } catch {
+    throw new Error("an answer is no JSON: expected PCCS_URL to name a PCCS");
+  }
 }
 
 function headerOf({ headers }: Answer, ...names: readonly string[]): string {

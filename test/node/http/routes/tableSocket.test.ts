@@ -5,6 +5,7 @@ import type { AddressInfo } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
 import { WebSocket } from "ws";
 import { createApp } from "../../../../node/src/http/app.ts";
+import { clientsBehind, noteClient } from "../../../../node/src/http/clientAddress.ts";
 import { asksForTable } from "../../../../node/src/http/routes/serviceRoutes.ts";
 import { serveTableSockets } from "../../../../node/src/http/routes/tableSocket.ts";
 import { loneStore } from "../../../support/loneStore.ts";
@@ -21,10 +22,14 @@ async function serve(store = loneStore()) {
   const app = createApp(parts);
   const sockets = serveTableSockets(app.fetch, 2);
   const server = createServer({ shouldUpgradeCallback: asksForTable(parts.services) });
+  const findClient = clientsBehind(["127.0.0.1"]);
+  server.on("upgrade", (request) => noteClient(request, findClient));
   await once(server.on("upgrade", sockets.welcome).listen(0, "127.0.0.1"), "listening");
   onTestFinished(() => void server.close());
   const { port } = server.address() as AddressInfo;
-  return { app, sockets, streams, open: () => new WebSocket(`ws://127.0.0.1:${port}/flags`) };
+  const open = (from = "10.0.0.1") =>
+    new WebSocket(`ws://127.0.0.1:${port}/flags`, { headers: { "x-forwarded-for": from } });
+  return { app, sockets, streams, open };
 }
 
 test("a client gets the table, then its changes, and leaves nothing behind", async () => {
@@ -59,4 +64,14 @@ test("a client beyond the limit is refused, and the others are told when the nod
   sockets.close();
   expect(new Set(await codes)).toEqual(new Set([1001]));
   await expect.poll(() => streams.size).toBe(0);
+});
+
+test("one network that holds all places loses its oldest stream to another", async () => {
+  const { open, sockets } = await serve();
+  const oldest = open();
+  await once(oldest, "open");
+  await once(open(), "open");
+  await Promise.all([once(oldest, "close"), once(open("10.0.0.2"), "open")]);
+  expect((await once(open("10.0.0.3"), "error"))[0].message).toContain("503");
+  sockets.close();
 });

@@ -13,14 +13,14 @@ beforeAll(async () => {
 });
 
 /** A service with a self-signed certificate, as the installer of Intel's makes one. */
-async function startOwnPccs() {
+async function startOwnPccs(body?: string) {
   const answer = collateralOf(pki);
   const { certificate: cert, privateKey } = await createTlsIdentity("pccs.example");
   const key = privateKey.export({ type: "pkcs8", format: "pem" });
   const server = createServer({ cert, key }, async ({ url = "/" }, response) => {
     const { pathname: path, searchParams: query } = new URL(url, "https://pccs");
     const reply = await answer({ path, query, faults: [], now: new Date() });
-    response.writeHead(reply.status, reply.headers).end(reply.body);
+    response.writeHead(reply.status, reply.headers).end(body ?? reply.body);
   });
   onTestFinished(() => {
     server.closeAllConnections();
@@ -43,4 +43,10 @@ test("a service with a self-signed certificate is refused if none or another is 
     const fetched = fetchCollateral(model, { url, timeoutMs, certificate: named });
     await expect(fetched).rejects.toThrow("self-signed certificate");
   }
+});
+
+test("an answer that is no JSON is not quoted", async () => {
+  await expect(fetchCollateral(model, await startOwnPccs("secret is no key"))).rejects.toThrow(
+    /^an answer is no JSON: expected PCCS_URL to name a PCCS$/,
+  );
 });
