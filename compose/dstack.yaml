@@ -87,6 +87,8 @@ services:
       CORS_ORIGINS: ""
       RATE_LIMIT: ""
       TRUSTED_PROXIES: ""
+      # "on" for clients that read the names of fields in snake_case.
+      SNAKE_CASE: "off"
       # This container's: the rest of the file goes with them.
       HTTP_HOST: "0.0.0.0"
       HTTP_PORT: "8080"

@@ -72,6 +72,8 @@ export type Config = {
   readonly rateLimit: number | null;
   /** Addresses and networks, such as 10.0.0.0/8, whose `X-Forwarded-For` is believed. */
   readonly trustedProxies: readonly string[];
+  /** Whether answers have names in snake_case beside ours. */
+  readonly hasSnakeCase: boolean;
   readonly httpHost: string;
   readonly httpPort: number;
   /** Connections come through dstack's gateway, which passes on only so many. */
@@ -243,6 +245,7 @@ const schema = z.object({
     "addresses or networks such as 10.0.0.0/8, separated by commas",
     readNetworks,
   ).default([]),
+  SNAKE_CASE: oneOf(["off", "on"]).default("off"),
   SERVICES: text("files, separated by commas", (value) => value.split(",")).default([]),
   SERVICES_OFF: text("names, separated by commas", (value) =>
     value.split(",").map((name) => name.trim()),
@@ -363,6 +366,7 @@ function configOf(variables: Variables): Config {
     corsOrigins: variables.CORS_ORIGINS,
     rateLimit: variables.RATE_LIMIT ?? null,
     trustedProxies: variables.TRUSTED_PROXIES,
+    hasSnakeCase: variables.SNAKE_CASE === "on",
     services: variables.SERVICES,
     servicesOff: variables.SERVICES_OFF,
     databaseUrl: withPassword(variables.DATABASE_URL, variables.DATABASE_PASSWORD),

@@ -37,6 +37,7 @@ export async function serveClients(parts: NodeParts, tls: ServerTls | null): Pro
     service,
     services,
     aliases,
+    hasSnakeCase: config.hasSnakeCase,
     servicesOff: config.servicesOff,
     summaries,
     callContract: async (to, data) => (await parts.callContract?.(to, data)) ?? null,

@@ -236,18 +236,26 @@ function withWork(command: Command): Command {
   return command
     .option("--module <file>", "of WebAssembly (WASI)")
     .option("--image <name@sha256:…>", "a container's; sha256:… is one that workers have")
-    .option("--input <file>", "that it gets, by its CID in /inputs; more than once", listed, [])
-    .option(
-      "--command <text>",
-      "an argument, for the entrypoint if the image has one; repeatable (default: a module's CIDs)",
-      listed,
-      [],
+    .addOption(
+      new Option("--input <file>", "that it gets, by its CID in /inputs; repeatable")
+        .argParser(listed)
+        .default([], "none"),
     )
-    .option(
-      "--env <name=value>",
-      "a variable that nobody but its worker reads; a name alone: with its value here; more than once",
-      variable,
-      {},
+    .addOption(
+      new Option(
+        "--command <text>",
+        "an argument, for the entrypoint if the image has one; repeatable",
+      )
+        .argParser(listed)
+        .default([], "for a module, the CIDs of its inputs"),
+    )
+    .addOption(
+      new Option(
+        "--env <name=value>",
+        "a variable that nobody but its worker reads; a name alone: with its value here; repeatable",
+      )
+        .argParser(variable)
+        .default({}, "none"),
     )
     .option(
       "--hours <count>",

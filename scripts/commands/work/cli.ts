@@ -94,7 +94,11 @@ function withoutPolicy(): Command {
       false,
     )
     .option("--cpu <cores>", "that it lends", cores, Math.max(1, availableParallelism() - 1))
-    .option("--memory <size>", "that it lends, such as 8g or 512m", megabytes, halfOfMemory())
+    .addOption(
+      new Option("--memory <size>", "that it lends, such as 8g or 512m")
+        .argParser(megabytes)
+        .default(halfOfMemory(), "half of this machine's"),
+    )
     .option("--gpu-model <name>", "that it has")
     .option("--vram <size>", "of the GPU", megabytes)
     .option("--contact <text>", "for people")

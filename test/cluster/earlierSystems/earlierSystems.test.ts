@@ -11,8 +11,8 @@ import { distributedCounter } from "./distributedCounter.ts";
 import { fogCompute } from "./fogCompute.ts";
 import { lamda } from "./lamda.ts";
 import { isLate } from "./row.ts";
-import { ask, closeScene, openScene } from "./scene.ts";
-import { creator, silentWorker, withPermissions } from "./stories.ts";
+import { ask, call, closeScene, openScene, read, signed, third } from "./scene.ts";
+import { creator, doneJob, newKey, silentWorker, withPermissions } from "./stories.ts";
 import { veriframe } from "./veriframe.ts";
 
 const systems = [
@@ -52,6 +52,24 @@ for (const { system, row } of cases) {
     }
   });
 }
+
+test("only a member with SNAKE_CASE answers with those names too", async () => {
+  const [{ id, address }, { key }] = [await doneJob(), newKey()];
+  for (const [path, name] of [
+    [`/api/v1/jobs/${id}`, "requirements.memory_mb"],
+    [`/api/nodes/${address}`, "last_seen"],
+    [`/api/jobs/${id}`, "exit_code"],
+    ["/api/v1/events?source=jobbook", "0.block_hash"],
+  ] as const) {
+    expect(await read(path, third), path).toHaveProperty(name);
+    expect(await read(path), path).not.toHaveProperty(name);
+  }
+  const route = "POST /api/v1/workers/register";
+  const body = { capabilities: { cpu: 1, memory_mb: 64, docker: false, wasm: false } };
+  expect(await call(route, signed(key, route, body), { at: third })).toMatchObject({
+    capabilities: { memoryMb: 64, memory_mb: 64 },
+  });
+});
 
 test("with permissions on, another name opens nothing", () =>
   withPermissions(async ({ anna }) => {

@@ -69,6 +69,7 @@ const adaptNode: AdaptNode = (number, command) => {
     LOG_LEVEL: "DEBUG",
     LOG_DIR: "logs",
     START_BLOCK: "0",
+    SNAKE_CASE: "on",
     NATS_URL: "nats://localhost:4222",
   };
   const env = { ...own, ...theirs, RATE_LIMIT: "10", TRUSTED_PROXIES: "127.0.0.1" };

@@ -1,0 +1,35 @@
+import { expect, test } from "vitest";
+import { createApp } from "../../../../node/src/http/app.ts";
+import { inBothCases } from "../../../../node/src/http/routes/snakeCaseAnswers.ts";
+import { services } from "../../../../node/src/services/registry.ts";
+import { fixture } from "../fixture.ts";
+
+test("our names get a twin at every depth, and no field is replaced", () => {
+  const inner = { memoryMb: 1, memory_mb: 1 };
+  expect(inBothCases([{ lastUse: [{ memoryMb: 1 }], aB: 1, a_b: 2, none: null }])).toEqual([
+    { lastUse: [inner], last_use: [inner], aB: 1, a_b: 2, none: null },
+  ]);
+});
+
+test.each([
+  { env: { apiKey: "1" } },
+  { args: { order: { paidBy: "anna" } } },
+  { parameters: { myLimit: 1, JOB_FEE: 2 } },
+  { transactions: [{ chainId: "0x1" }] },
+  { ballot: { primaryType: "Ballot", domain: { chainId: 1 } } },
+  { paid: { "0xAbCd": "1" } },
+])("names that are not ours stay alone: %j", (value) => {
+  expect(inBothCases(value)).toEqual(value);
+});
+
+test.each(["/api/v1/workers/stats/overview", "/api/idle-compute/stats"])(
+  "%s has snake_case only with the setting",
+  async (path) => {
+    const ask = (hasSnakeCase: boolean, method = "GET") =>
+      createApp({ ...fixture(), services, hasSnakeCase }).request(path, { method });
+    const ours = (await (await ask(false)).json()) as object;
+    expect(ours).not.toHaveProperty("jobs_completed");
+    expect(await (await ask(true)).json()).toMatchObject({ ...ours, jobs_completed: 0 });
+    expect((await ask(true, "HEAD")).status).toBe(200);
+  },
+);
