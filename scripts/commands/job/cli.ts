@@ -133,7 +133,7 @@ function addVerdicts(job: Command, decide: (task: Task) => void): void {
       "where to write the files of its result; replaces no other file",
       folder,
     )
-    .option("--by-cid", "names those files by their CIDs, not by their paths in /output")
+    .option("--by-cid", "writes them only under their CIDs, not also under their paths")
     .action((id: string, given: { dir?: string; byCid?: boolean }) =>
       decide({ kind: "show", id, ...given }),
     );
