@@ -59,7 +59,7 @@ test("only a member with SNAKE_CASE answers with those names too", async () => {
     [`/api/v1/jobs/${id}`, "requirements.memory_mb"],
     [`/api/nodes/${address}`, "last_seen"],
     [`/api/jobs/${id}`, "exit_code"],
-    ["/api/v1/events?source=jobbook", "0.block_hash"],
+    ["/api/v1/events?source=membership", "0.block_hash"],
   ] as const) {
     expect(await read(path, third), path).toHaveProperty(name);
     expect(await read(path), path).not.toHaveProperty(name);
