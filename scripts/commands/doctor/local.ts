@@ -55,4 +55,4 @@ export function lookAtProcesses(
   return ill("local cluster", `ended: ${ended.join(", ")}`, healing);
 }
 
-const healing = "`dstack-cluster fault heal` starts nodes again; `stop` and `start` all others";
+const healing = "`dstack-cluster fault heal` starts what `fault` has ended; `stop` and `start` all else";

@@ -37,7 +37,8 @@ export async function writeSaved(
   const to = isFile ? createWriteStream(file, { flags: "wx", mode: 0o600 }) : process.stdout;
   if (isFile) {
     await once(to, "open").catch((error: unknown) => {
-      throw new UsageError(`expected a new file: ${reasonOf(error)}`);
+      const reason = reasonOf(error).replace(/; expected .*/, "");
+      throw new UsageError(`expected a new file: ${reason}`);
     });
   }
   const write = async (line: object): Promise<void> => {
