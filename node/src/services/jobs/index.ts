@@ -137,8 +137,13 @@ export const jobs = withSchedules(base)
       return choicesIn(c);
     },
   )
-  .query("GET /api/v1/jobs/:id", { open, about: "one job" }, (c) =>
-    viewOf(c, c.jobs.get(c.params.id) ?? c.refuse(404, "job.unknown")),
+  .query(
+    "GET /api/v1/jobs/:id",
+    { open, about: "one job; a bare number is its id on the chain" },
+    (c) => {
+      const id = c.params.id.replace(/^(?=\d+$)/, "c");
+      return viewOf(c, c.jobs.get(id) ?? c.refuse(404, "job.unknown"));
+    },
   )
   .query("GET /api/v1/jobs/:id/events", { open, about: "a job's history" }, (c) => {
     if (!c.jobs.has(c.params.id)) c.refuse(404, "job.unknown");
