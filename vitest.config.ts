@@ -26,9 +26,9 @@ const isolated = globSync(unitTests).filter((path) => {
 /** Node.js runs the sources itself, as it does in a node. Vite's rewriting would slow every call between modules. */
 const native = { experimental: { viteModuleRunner: false, nodeLoader: false } };
 
-/** Each takes well over a minute. If one began last, the other workers would idle meanwhile. */
+/** Each takes well over a minute, much of it waiting. If one began last, the other workers would idle meanwhile. */
 const longFiles =
-  /\/(atMostOnce|chaos|compose|console|earlierSystems|fault|image|largestCalls|members|package|postgres|registry)\.test\.ts$/;
+  /\/(atMostOnce|chaos|compose|console|earlierSystems|fault|image|members|postgres|registry)\.test\.ts$/;
 
 class LongFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {

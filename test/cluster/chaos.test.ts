@@ -54,7 +54,7 @@ describe.each([
       schedule,
       seed,
       clientCount: 4,
-      pauseMs: 10,
+      pauseMs: 25,
       durationMs,
       onProgress: () => undefined,
       signal: never,

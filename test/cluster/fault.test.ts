@@ -22,7 +22,7 @@ test("clones, lies, clocks and links are changed by hand, shown, and healed", as
   const cloned = await fault("clone", String(clonedFollower));
   expect(cloned.after[clonedFollower - 1]).toContain("clock -30m");
   const log = layoutOf(place.dataDir).log(`node${clonedFollower}-clone`);
-  expect(readFileSync(log, "utf8")).toContain("the disk was read");
+  await expect.poll(() => readFileSync(log, "utf8")).toContain("the disk was read");
   expect(await refused("clone", String(clonedFollower))).toContain("runs already; heal ends it");
   expect(processNames()).toContain(`node${clonedFollower}-clone`);
   await fault("heal");

@@ -55,4 +55,5 @@ export function lookAtProcesses(
   return ill("local cluster", `ended: ${ended.join(", ")}`, healing);
 }
 
-const healing = "`dstack-cluster fault heal` starts what `fault` has ended; `stop` and `start` all else";
+const healing =
+  "`dstack-cluster fault heal` starts what `fault` has ended; `stop` and `start` all else";
