@@ -6,6 +6,7 @@ RUN apt-get update && \
     echo 'create_main_cluster = false' >/etc/postgresql-common/createcluster.conf && \
     apt-get install --yes --no-install-recommends haproxy postgresql-15 patroni python3-etcd python3-psycopg2 && \
     rm -rf /var/lib/apt/lists/*
+RUN --mount=source=guard-lock.py,target=/tmp/guard-lock.py python3 /tmp/guard-lock.py
 COPY --chmod=755 database.sh /usr/local/bin/database
 COPY --chmod=755 primary.sh /usr/local/bin/primary
 COPY --chmod=755 client.sh /usr/local/bin/client

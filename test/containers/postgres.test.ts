@@ -2,7 +2,7 @@
 import { setTimeout as pause } from "node:timers/promises";
 import pg from "pg";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { openProject, type Project } from "./project.ts";
+import { docker, openProject, type Project } from "./project.ts";
 
 const machines = [1, 2, 3] as const;
 const patience = { timeout: 180_000, interval: 250 };
@@ -60,10 +60,33 @@ test("the primary's machine is killed under load, and no acknowledged row is mis
 
   // The former primary comes back as a standby, with the rows that it missed.
   await project.compose("up", "--wait");
+  await expect.poll(() => standbyAndRows(lost), patience).toBe(`t|${stored.length}`);
+});
+
+test("a primary that was cut off comes back as a standby, and its successor's rows stay", async () => {
+  const standbys = "select sync_state from pg_stat_replication order by 1";
+  await expect.poll(() => column(1, standbys), patience).toEqual(["async", "sync"]);
+  const list = () => inDatabase(1, "patronictl", "list");
+  await expect.poll(list, patience).toContain("Sync Standby");
+  const lost = await primaryMachine();
+  const survivor = (lost % machines.length) + 1;
+  const link = [`${project.name}_mesh`, await project.containerOf(`machine${lost}`)];
+  await docker(["network", "disconnect", ...link]);
+  const insert = "insert into orders values (-1) on conflict (n) do update set n = -1 returning n";
+  await expect.poll(() => column(survivor, insert), patience).toEqual([-1]);
+  const stored = await column(survivor, "select n from orders");
+  await expect.poll(() => standbyAndRows(lost), patience).toMatch(/^t/);
+
+  await docker(["network", "connect", "--alias", `node${lost}.mesh`, ...link]);
+  await expect.poll(() => standbyAndRows(lost), patience).toBe(`t|${stored.length}`);
+});
+
+/** What the machine's own database says, such as `t|40`. */
+function standbyAndRows(machine: number): Promise<string> {
   const local = "PGPASSWORD=$(cat /run/secrets/postgres) psql -h 127.0.0.1 -Atc";
   const count = `${local} 'select pg_is_in_recovery(), count(*) from orders'`;
-  await expect.poll(() => inDatabase(lost, "sh", "-c", count), patience).toBe(`t|${stored.length}`);
-});
+  return inDatabase(machine, "sh", "-c", count);
+}
 
 async function inDatabase(machine: number, ...command: readonly string[]): Promise<string> {
   return (await project.compose("exec", "-T", `database${machine}`, ...command)).trim();
