@@ -125,7 +125,7 @@ test("a replica that uses others, without egress, leaves its machine with no add
   const { forWorkload } = networksOf(engineAt(socket), "a", "node=a");
   expect(await forWorkload({ egress: false, uses: ["api"] })).toBe("dstack-cluster-a-linked");
   expect(await forWorkload({ egress: true, uses: ["api"] })).toBe("dstack-cluster-a-open");
-  const source = { "com.docker.network.host_ipv4": "192.0.2.1" };
+  const source = { "com.docker.network.host_ipv4": "192.0.0.8" };
   expect(networks[0]).toMatchObject({ Options: source });
   expect(networks[1]).not.toMatchObject({ Options: source });
 });
