@@ -76,8 +76,8 @@ export default defineConfig({
         // As many as `apart.ts` lets run at a time: the others would only wait, and look slow.
         maxConcurrency: 2,
       }),
-      // A test with real processes waits half of its time, and one with containers more.
-      define("cluster", ["test/cluster/**/*.test.ts"], 300_000, { maxWorkers: 4 }),
+      // Four at once are no faster on two cores, and starve leaders until they are replaced.
+      define("cluster", ["test/cluster/**/*.test.ts"], 300_000, { maxWorkers: 2 }),
       // An engine has networks for a few clusters only.
       define("containers", ["test/containers/**/*.test.ts"], 600_000, { maxWorkers: 3 }),
     ],
