@@ -28,6 +28,10 @@ export const errors = {
   valueProvided: ["etcdserver: value is provided", codes.invalidArgument],
   leaseProvided: ["etcdserver: lease is provided", codes.invalidArgument],
   tooManyOps: ["etcdserver: too many operations in txn request", codes.invalidArgument],
+  severalRequests: [
+    "etcdserver: an operation has several requests: expected one; give each an operation of its own",
+    codes.invalidArgument,
+  ],
   duplicateKey: ["etcdserver: duplicate key given in txn request", codes.invalidArgument],
   compacted: ["etcdserver: mvcc: required revision has been compacted", codes.outOfRange],
   futureRevision: ["etcdserver: mvcc: required revision is a future revision", codes.outOfRange],

@@ -59,6 +59,15 @@ async function startStore(attempts: readonly Attempt[], overrides: Partial<Store
     });
 }
 
+test("an operation with two requests is refused, and told what to do", async () => {
+  const { server } = await start({ store: loneStore() });
+  const success = [{ request_range: { key: "YQ==" }, request_put: { key: "YQ==" } }];
+  const url = `http://${host}:${server.port}/v3/kv/txn`;
+  const answer = await fetch(url, { method: "POST", body: JSON.stringify({ success }) });
+  expect(answer.status).toBe(400);
+  expect(await answer.text()).toContain("give each an operation of its own");
+});
+
 test("bodies that never end share the bound on requests that are arriving", async () => {
   const { open } = await start({ store: loneStore() });
   const head = "POST /v3/kv/put HTTP/1.1\r\nhost: a\r\ncontent-length: 2500000\r\n\r\n";
