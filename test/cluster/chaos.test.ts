@@ -54,7 +54,7 @@ describe.each([
       schedule,
       seed,
       clientCount: 4,
-      pauseMs: 25,
+      pauseMs: 10,
       durationMs,
       onProgress: () => undefined,
       signal: never,

@@ -6,7 +6,7 @@ import { runSeeds } from "./workers/crew.ts";
 import { describeTotals } from "./workers/totals.ts";
 
 /** `dstack-cluster sim --minutes N` is for long searches. */
-const { SIM_SEEDS = "80" } = process.env;
+const { SIM_SEEDS = "150" } = process.env;
 const seedCount = Number(SIM_SEEDS);
 
 test(`${seedCount} seeds of faults break no invariant, and the cluster recovers`, async () => {

@@ -175,8 +175,6 @@ test("watches that come and go in thousands, or never read, keep nothing from th
   await put("storm/begins");
   await expect.poll(() => watcher.keys(), { timeout: 5_000 }).toContain("storm/begins");
   for (const [nth, session] of others.entries()) {
-    // These clients misbehave, so their connections may break. The first one's must not.
-    session.on("error", () => undefined);
     const stream = open(session, "etcdserverpb.Watch/Watch");
     for (let watch_id = 1; watch_id <= 1_000; watch_id += 1) {
       say(stream, { create_request: { ...everything, watch_id, start_revision: 1 } });

@@ -1,5 +1,5 @@
 /** The handshake refuses bad peers without disturbing others. */
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { mandate } from "../../../node/src/consensus/state/ids.ts";
 import { ClusterError } from "../../../node/src/errors.ts";
 import type { Appraisal } from "../../../node/src/runtime/attestation.ts";
@@ -268,11 +268,14 @@ test("a flood of strangers keeps no member out", async () => {
 
 test("a flood of rejections fills the metrics, not the log", async () => {
   const { a, key } = await aliceKnowingBob();
+  // The log gets another line as time passes, so the clock stands still.
+  const clock = vi.spyOn(performance, "now").mockReturnValue(performance.now());
+  onTestFinished(() => clock.mockRestore());
   for (let round = 1; round <= 20; round += 1) {
     const { socket, closed } = knockAs(a, key);
     socket.write(helloOf(proofOf(carol, key)));
     await closed;
   }
   expect(a.rejected("not-a-member")).toBe(20);
-  expect(a.lines.filter(({ level }) => level === "warn").length).toBeLessThan(10);
+  expect(a.lines.filter(({ level }) => level === "warn").length).toBeLessThanOrEqual(2);
 });
