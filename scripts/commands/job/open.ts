@@ -1,6 +1,7 @@
 /** The market, the chain and the account that a command works with: the local cluster's, if no other is named. */
 import { randomBytes } from "node:crypto";
 import { RefusedError } from "../../../node/client/errors.ts";
+import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { keyIn } from "../../lib/key.ts";
 import { patientEndpoint } from "../../lib/patientEndpoint.ts";
 import { say } from "../../lib/terminal.ts";
@@ -17,6 +18,8 @@ import { accountOf, endow } from "./account.ts";
 export type Place = {
   readonly cluster?: readonly string[];
   readonly rpc?: string;
+  /** In place of `rpc`, for a chain without a URL. */
+  readonly endpoint?: Endpoint;
   readonly contract?: string;
   readonly token?: string;
   readonly dataDir: string;
@@ -40,7 +43,7 @@ export function openToLook(place: Place) {
 async function openWith({ dataDir, ...where }: Place, privateKey: string) {
   const local = () => recordOfRunning(layoutOf(dataDir));
   const members = where.cluster ?? localMembers(dataDir);
-  const rpc = patientEndpoint(where.rpc ?? rpcUrlOf(local().basePort), callMsMax);
+  const rpc = where.endpoint ?? patientEndpoint(where.rpc ?? rpcUrlOf(local().basePort), callMsMax);
   const market = await openMarket({
     members,
     signer: privateKey,
