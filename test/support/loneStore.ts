@@ -9,7 +9,8 @@ import { type Host, handlersOf } from "../../node/src/framework/command.ts";
 import { CallError } from "../../node/src/runtime/calls/calls.ts";
 import type { StoreAccess } from "../../node/src/runtime/service.ts";
 import { sizeOf } from "../../node/src/runtime/state/replicated.ts";
-import { aliases, services } from "../../node/src/services/registry.ts";
+import { aliases } from "../../node/src/services/aliases.ts";
+import { services } from "../../node/src/services/registry.ts";
 import { finish } from "../../node/src/store/steps.ts";
 import { storeOptions } from "./raising.ts";
 

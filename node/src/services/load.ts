@@ -4,7 +4,7 @@ import { service, table, z } from "../framework/service.ts";
 import { keyOf } from "../framework/tables.ts";
 import type { ReputationBook } from "./reputation/index.ts";
 
-// biome-ignore lint/performance/noBarrelFile: nobody else knows what clients can do
+// biome-ignore lint/performance/noBarrelFile: the rest of the node imports only this file of the services
 export { aliases } from "./aliases.ts";
 export { formerIncrementAt } from "./counter/former.ts";
 export { summaries } from "./summaries.ts";

@@ -1,7 +1,8 @@
 /** The calls to which those of earlier systems lead, depending on the request. */
 import { expect, test } from "vitest";
 import { meaningOf, translated } from "../../../node/src/framework/alias.ts";
-import { aliases, services } from "../../../node/src/services/registry.ts";
+import { aliases } from "../../../node/src/services/aliases.ts";
+import { services } from "../../../node/src/services/registry.ts";
 
 const calls = new Map(services.flatMap((of) => of.calls.map((call) => [call.route, call])));
 const aliasOf = (route: string) => aliases.find((one) => one.route === route) ?? expect.fail();

@@ -42,7 +42,7 @@ export type Former = z.output<typeof former>;
 const version = former.extend({
   /** Counts a deployment's healthy versions, from 1. */
   number: z.int(),
-  /** Of its deployment, to tell it from an earlier one with the same name. */
+  /** When the deployment was created. It tells the deployment from an earlier one with the same name. */
   createdMs: time,
   /** When it was asked for, and by whom; null if that was not stored. */
   changedMs: time.nullable(),
