@@ -136,8 +136,8 @@ export async function wantedOf(
   if (!("services" in content)) return [withOptions(content, image, given)];
   const all = deploymentsIn(content);
   const chosen = all.filter((service) => service.name === (name ?? service.name));
-  // A secret or a login is not meant for every service.
-  const isForOne = (image ?? given.secret ?? given.registryAuth) !== undefined;
+  // A secret, a login or a port in front is not meant for every service.
+  const isForOne = (image ?? given.secret ?? given.registryAuth ?? given.front) !== undefined;
   if (chosen.length === 0 || (isForOne && chosen.length > 1)) {
     const names = all.map((service) => service.name).join(", ");
     throw new UsageError(`expected --name with one of the file's services: ${names}`);

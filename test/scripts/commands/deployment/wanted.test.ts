@@ -40,6 +40,19 @@ test("a front names the members' port first", async () => {
   expect(() => wanted("web:1", "--front", "9000")).toThrow("9000:8000");
 });
 
+test("a front is for one service of a Compose project", async () => {
+  const folder = mkdtempSync(join(tmpdir(), "wanted-"));
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  const file = join(folder, "project.json");
+  writeFileSync(
+    file,
+    JSON.stringify({ services: { api: { image: "a:1" }, web: { image: "w:1" } } }),
+  );
+  const options = ["--file", file, "--front", "9000:80"];
+  await expect(wanted(...options)).rejects.toThrow("expected --name with one of");
+  expect(await wanted(...options, "--name", "web")).toMatchObject({ name: "web" });
+});
+
 test("a file has the whole of it, and what is said beside it wins", async () => {
   const folder = mkdtempSync(join(tmpdir(), "spec-"));
   onTestFinished(() => rmSync(folder, { recursive: true }));
