@@ -7,7 +7,7 @@ import type { Observation } from "../../testbed/observation.ts";
 import { carryOut } from "./carryOut.ts";
 import { parseFaultOptions } from "./cli.ts";
 import { openCluster } from "./open.ts";
-import { type Expected, missingIn } from "./reaction.ts";
+import { missingIn, outdatedIn } from "./reaction.ts";
 import { tableOf } from "./table.ts";
 
 export async function main(args: readonly string[]): Promise<Result> {
@@ -24,8 +24,13 @@ export async function main(args: readonly string[]): Promise<Result> {
   const expected = await carryOut(action, { cluster, before, say: tell });
   const { note } = expected;
   if (note !== null) say(timed(note));
+  async function missingFrom(seen: Observation): Promise<string | null> {
+    const missing = missingIn(seen, expected);
+    if (missing !== null || action.kind !== "take-back") return missing;
+    return outdatedIn(seen, (await cluster.chain.mandates()).at(-1) ?? 0);
+  }
   const { after, missing } = wait
-    ? await reaction(cluster.look, expected, timeout * 1_000)
+    ? await reaction(cluster.look, missingFrom, timeout * 1_000)
     : { after: await cluster.look(), missing: null };
   const seen = { fault: action, steps, note, before, after };
   const text = `\n${tableOf(before, after)}\n`;
@@ -41,13 +46,19 @@ export async function main(args: readonly string[]): Promise<Result> {
 }
 
 /** @returns what was seen last, and what was still missing then */
-async function reaction(look: () => Promise<Observation>, expected: Expected, timeoutMs: number) {
+async function reaction(
+  look: () => Promise<Observation>,
+  missingFrom: (seen: Observation) => Promise<string | null>,
+  timeoutMs: number,
+) {
   let after = await look();
+  let missing = await missingFrom(after);
   await becomes(async () => {
     after = await look();
-    return missingIn(after, expected) === null;
+    missing = await missingFrom(after);
+    return missing === null;
   }, timeoutMs);
-  return { after, missing: missingIn(after, expected) };
+  return { after, missing };
 }
 
 function timed(line: string): string {

@@ -31,6 +31,19 @@ export function missingIn(
   return `${nodeName(leader)} does not lead yet`;
 }
 
+/**
+ * After blocks were taken back, nodes go on serving until they next read the chain. Only then does their leader change.
+ *
+ * @param mandate the newest one on the chain now
+ * @returns the nodes whose leader has another one, for people; `null`: none
+ */
+export function outdatedIn({ nodes }: Observation, mandate: number): string | null {
+  const outdated = nodes
+    .filter(({ trouble, status }) => trouble === null && status?.leader?.mandate !== mandate)
+    .map(({ number }) => `${nodeName(number)} does not follow the chain's mandate ${mandate} yet`);
+  return outdated.length === 0 ? null : outdated.join("; ");
+}
+
 function missingOn(
   side: readonly number[],
   doubtful: readonly number[],

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { missingIn } from "../../../../scripts/commands/fault/reaction.ts";
+import { missingIn, outdatedIn } from "../../../../scripts/commands/fault/reaction.ts";
 import { down, following, leading, wellObservation, withNode } from "./observations.ts";
 
 const anybody = (...sides: readonly (readonly number[])[]) => ({
@@ -10,6 +10,12 @@ const anybody = (...sides: readonly (readonly number[])[]) => ({
 
 test("a cluster that serves under one leader lacks nothing", () => {
   expect(missingIn(wellObservation, anybody([1, 2, 3]))).toBeNull();
+});
+
+test("nodes that serve under a mandate that the chain took back have not settled", () => {
+  const mandate = wellObservation.nodes[0]?.status?.leader?.mandate ?? expect.fail();
+  expect(outdatedIn(wellObservation, mandate)).toBeNull();
+  expect(outdatedIn(wellObservation, mandate - 1)).toContain("node3 does not follow the chain's");
 });
 
 test("a quorum without its leader has settled only under another one", () => {
