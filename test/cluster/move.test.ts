@@ -298,6 +298,8 @@ test("later runs still tell of merged users, extra rights, and contracts to foll
   const source = `${nextUrl}/api/v1/events/sources/governor`;
   const body = await (await fetch(source, { headers })).text();
   await fetch(source, { method: "DELETE", headers: { authorization: headers.authorization } });
+  // A timer removes the source, after its events.
+  await expect.poll(async () => (await fetch(source, { headers })).status).toBe(404);
   expect(await move()).toMatchObject({
     exitCode: 1,
     toDo: saying("Have the new members follow"),
