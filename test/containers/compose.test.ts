@@ -25,7 +25,8 @@ test("a cluster of containers counts at every node", async () => {
 test("its members are verified from here, though it publishes neither chain nor root", async () => {
   const nowhere = ["--data-dir", join(tmpdir(), "no-cluster-here")];
   const args = ["scripts/main.ts", "verify", "--root", "dev", "--json", ...nowhere];
-  const { stdout } = await promisify(execFile)(process.execPath, args);
+  const env = { ...process.env, COMPOSE_PROJECT_NAME: project.name };
+  const { stdout } = await promisify(execFile)(process.execPath, args, { env });
   expect(JSON.parse(stdout)).toMatchObject({ verified: true, passing: 3 });
 });
 

@@ -58,7 +58,7 @@ export async function openCluster(where: Where) {
 /** The cluster of `docker compose up`, if `start` was never used here, and nothing names another one. */
 export async function composedAt({ url, rpc, dataDir }: Where): Promise<Composed | null> {
   if (dataDir !== dataDirOption("").defaultValue) return null;
-  const composed = await composedFor({ rpc: rpc === undefined ? [] : [rpc], dataDir });
+  const composed = await composedFor({ rpc: rpc === undefined ? [] : [rpc], dataDir }, url);
   return url === undefined || composed?.origins.includes(new URL(url).origin) ? composed : null;
 }
 

@@ -3,6 +3,7 @@
  * its simulator's root, so its own containers are asked for both.
  */
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { UsageError } from "../../lib/command.ts";
 import { projectRoot } from "../../testbed/cluster/programs.ts";
 import { castEndpoint } from "../../testbed/containers/cast.ts";
 import { contractOf } from "../../testbed/containers/chain.ts";
@@ -19,11 +20,21 @@ export type Composed = {
   readonly origins: readonly string[];
 };
 
-/** @returns `null` unless exactly one runs */
-export async function composedCluster(): Promise<Composed | null> {
+/**
+ * @param isNeeded whether nothing else names a cluster
+ * @returns `null` unless exactly one runs
+ * @throws UsageError if one is needed, and several run
+ */
+export async function composedCluster(isNeeded: boolean): Promise<Composed | null> {
   // Without docker, there are no containers either.
   const projects = await projectsIn(projectRoot.replace(/\/$/, "")).catch(() => []);
   const [project] = projects;
+  if (isNeeded && projects.length > 1) {
+    const names = projects.join(", ");
+    throw new UsageError(
+      `several compose projects of this folder run: ${names}; name one by COMPOSE_PROJECT_NAME`,
+    );
+  }
   if (project === undefined || projects.length > 1) return null;
   const { chain, simulator, nodes } = await partsOf(project);
   const root = ["exec", simulator.name, "cat", `${paths.sockets}/attestation-root.pem`];

@@ -35,15 +35,15 @@ export type Trust = {
 };
 
 /** The cluster of `docker compose up`, if `start` was never used here and no chain is named. */
-export async function composedFor({
-  rpc,
-  dataDir,
-}: Pick<VerifyOptions, "rpc" | "dataDir">): Promise<Composed | null> {
+export async function composedFor(
+  { rpc, dataDir }: Pick<VerifyOptions, "rpc" | "dataDir">,
+  target: string | undefined,
+): Promise<Composed | null> {
   const isElsewhere = rpc.length > 0 || readRecord(layoutOf(dataDir).record) !== null;
   if (isElsewhere) return null;
   // Loaded only when it is needed.
   const { composedCluster } = await import("./composed.ts");
-  return composedCluster();
+  return composedCluster(target === undefined);
 }
 
 /**

@@ -59,12 +59,14 @@ export function partsAmong(all: readonly Description[], project: string): Parts 
   };
 }
 
-/** Names of this folder's projects that have a running container. */
+/** Names of this folder's projects that have a running container. COMPOSE_PROJECT_NAME picks one, as for Compose. */
 export async function projectsIn(folder: string): Promise<readonly string[]> {
   const filter = `label=${labels.folder}=${folder}`;
   const format = `{{.Label "${labels.project}"}}`;
   const text = await docker(["ps", "--filter", filter, "--format", format]);
-  return [...new Set(text.split("\n").filter((name) => name !== ""))].sort();
+  const names = [...new Set(text.split("\n").filter((name) => name !== ""))].sort();
+  const { COMPOSE_PROJECT_NAME: chosen } = process.env;
+  return chosen ? names.filter((name) => name === chosen) : names;
 }
 
 /** @throws ChangeError */
