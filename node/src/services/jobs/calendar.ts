@@ -1,17 +1,21 @@
-/** Reads when a schedule is due, from words such as `every night` or from a line of cron, and finds the next time. */
+/**
+ * Reads when a schedule is due, from words such as `every night` or from a line of cron, and finds the next time.
+ *
+ * croner reads the line and finds the next time on a wall clock. The step to a time zone is ours, since croner's drops a
+ * run of `every 2 hours` when clocks go forward, and doubles one when they go back. Only the leader computes a time, and
+ * the log holds the result, so members may have different time zone data.
+ */
+import { createRequire } from "node:module";
+import type { Cron, CronOptions } from "croner";
 
 export type Calendar = {
-  readonly minutes: readonly number[];
-  readonly hours: readonly number[];
-  /** null for a star. As in cron, if both kinds of day are given, either one counts. */
-  readonly days: readonly number[] | null;
-  readonly months: readonly number[];
-  /** Sunday is 0 or 7. */
-  readonly weekdays: readonly number[] | null;
+  /** Times on the wall are written as if they were UTC. */
+  readonly wallClock: Cron;
+  readonly isHourly: boolean;
 };
 
 export const calendarExpected =
-  'expected words such as "every night", "every 15 minutes", "every monday at 08:30", or five numeric fields of cron';
+  'expected words such as "every night", "every 15 minutes", "every monday at 08:30", or five fields of cron';
 
 const [minuteMs, hourMs, dayMs] = [60_000, 3_600_000, 86_400_000];
 const weekdayNames = ["sunday", "monday", "tuesday", "wednesday", "thursday", "friday", "saturday"];
@@ -25,28 +29,23 @@ const dayWords = new Map([
   ...weekdayNames.map((name, number) => [name, `* * ${number}`] as const),
 ]);
 const nightHour = "3";
-/** Eight years may pass between two 29ths of February. */
-const daysSearchedMax = 8 * 366;
+/** `sloppyRanges` allows `5/10` for `5-59/10`. */
+const cronOptions: CronOptions = { mode: "5-part", sloppyRanges: true, utcOffset: 0 };
 
 /** @returns null if the text is not understood */
 export function calendarOf(text: string): Calendar | null {
   const words = text.trim().toLowerCase().replaceAll(/\s+/g, " ");
-  const fields = (cronOf(words.replace(/^every /, "")) ?? words).split(" ");
-  const [minute = "", hour = "", day = "", month = "", weekday = ""] = fields;
-  const [minutes, hours, days] = [
-    numbersIn(minute, 0, 59),
-    numbersIn(hour, 0, 23),
-    numbersIn(day, 1, 31),
-  ];
-  const [months, weekdays] = [numbersIn(month, 1, 12), numbersIn(weekday, 0, 7)];
-  if (fields.length !== 5 || !minutes || !hours || !days || !months || !weekdays) return null;
-  return {
-    minutes,
-    hours,
-    days: day === "*" ? null : days,
-    months,
-    weekdays: weekday === "*" ? null : weekdays,
-  };
+  const line = cronOf(words.replace(/^every /, "")) ?? words;
+  // With `+` both kinds of day must fit, and croner may search thousands of years for such a day.
+  if (line.includes("+")) return null;
+  // Loaded at the first schedule. Commands cannot wait for an import.
+  const { Cron, CronPattern }: typeof import("croner") = createRequire(import.meta.url)("croner");
+  try {
+    const { hour } = new CronPattern(line, undefined, cronOptions);
+    return { wallClock: new Cron(line, cronOptions), isHourly: hour.every(Boolean) };
+  } catch {
+    return null;
+  }
 }
 
 function cronOf(words: string): string | null {
@@ -61,21 +60,6 @@ function cronOf(words: string): string | null {
     : `${minute} ${hour ?? (name === "night" ? nightHour : 0)} ${days}`;
 }
 
-/** @returns the numbers of one field of cron, in order; null if it is invalid */
-function numbersIn(field: string, least: number, most: number): readonly number[] | null {
-  const numbers = new Set<number>();
-  for (const part of field.split(",")) {
-    const found = /^(?:\*|(\d+)(?:-(\d+))?)(?:\/([1-9]\d*))?$/.exec(part);
-    if (found === null) return null;
-    const [, first, last, step] = found;
-    const from = Number(first ?? least);
-    const to = Number(last ?? (step === undefined ? first : undefined) ?? most);
-    if (from < least || to > most || from > to) return null;
-    for (let number = from; number <= to; number += Number(step ?? 1)) numbers.add(number);
-  }
-  return [...numbers].sort((a, b) => a - b);
-}
-
 /**
  * If clocks go forward over a time, it is due an hour later. If they go back, it is due once, unless it is due in every
  * hour.
@@ -86,29 +70,15 @@ function numbersIn(field: string, least: number, most: number): readonly number[
 export function nextAfter(calendar: Calendar, timeZone: string, afterMs: number): number | null {
   const offsetAt = offsetsOf(timeZone);
   const offsetMs = offsetAt(afterMs);
-  // Times on the wall are written as if they were UTC.
   const wallNow = afterMs + offsetMs;
-  const today = Math.floor(wallNow / dayMs);
-  for (let day = today; day < today + daysSearchedMax; day += 1) {
-    if (!isDay(calendar, new Date(day * dayMs))) continue;
-    for (const hour of calendar.hours) {
-      for (const minute of calendar.minutes) {
-        const wall = day * dayMs + hour * hourMs + minute * minuteMs;
-        if (wall <= wallNow) continue;
-        const isHourly = calendar.hours.length === 24 && wall - wallNow <= hourMs;
-        const dueMs = isHourly ? wall - offsetMs : instantOf(wall, offsetAt);
-        if (dueMs > afterMs) return dueMs;
-      }
-    }
+  for (let wall = wallNow; ; ) {
+    const next = calendar.wallClock.nextRun(new Date(wall));
+    if (next === null) return null;
+    wall = next.getTime();
+    const isSoon = calendar.isHourly && wall - wallNow <= hourMs;
+    const dueMs = isSoon ? wall - offsetMs : instantOf(wall, offsetAt);
+    if (dueMs > afterMs) return dueMs;
   }
-  return null;
-}
-
-function isDay({ days, months, weekdays }: Calendar, date: Date): boolean {
-  if (!months.includes(date.getUTCMonth() + 1)) return false;
-  if (days === null && weekdays === null) return true;
-  const isWeekday = weekdays?.some((weekday) => weekday % 7 === date.getUTCDay());
-  return isWeekday === true || days?.includes(date.getUTCDate()) === true;
 }
 
 /** The first moment at which the wall shows this time; if it never does, the moment at which it would have. */

@@ -19,11 +19,17 @@ test.each([
   ["5,10-30/10 1 * * *", "UTC", "2026-01-01T01:10", "2026-01-01T01:20"],
   ["0 0 29 2 *", "UTC", "2096-03-01T00:00", "2104-02-29T00:00"],
   ["0 0 30 2 *", "UTC", "2026-01-01T00:00", null],
+  ["5/10 * * * *", "UTC", "2026-01-01T01:06", "2026-01-01T01:15"],
+  ["0 9 * feb MON-FRI", "UTC", "2026-01-01T00:00", "2026-02-02T09:00"],
+  ["0 0 L * *", "UTC", "2026-02-01T00:00", "2026-02-28T00:00"],
+  ["@daily", "Asia/Kolkata", "2026-01-01T00:00", "2026-01-01T18:30"],
   // Clocks skip 02:30, and then show it twice.
   ["every day at 02:30", "Europe/Berlin", "2026-03-28T01:30", "2026-03-29T01:30"],
   ["every day at 02:30", "Europe/Berlin", "2026-10-24T00:30", "2026-10-25T00:30"],
   ["every day at 02:30", "Europe/Berlin", "2026-10-25T00:30", "2026-10-26T01:30"],
   ["every hour", "Europe/Berlin", "2026-10-25T00:00", "2026-10-25T01:00"],
+  ["every 2 hours", "Europe/Berlin", "2026-03-28T23:00", "2026-03-29T01:00"],
+  ["every 2 hours", "Europe/Berlin", "2026-10-25T00:00", "2026-10-25T03:00"],
 ])("%s in %s, after %s, is due at %s", (when, zone, after, expected) => {
   expect(next(when, zone, after)).toBe(expected);
 });
@@ -37,4 +43,8 @@ test.each([
   "* * * *",
   "*/0 * * * *",
   "5-1 * * * *",
+  "* * * * * *",
+  "2027-01-01T00:00:00",
+  "@reboot",
+  "0 0 1 * +mon#5",
 ])("%j is not understood", (text) => expect(calendarOf(text)).toBeNull());
