@@ -27,7 +27,10 @@ const lock = `SELECT pg_try_advisory_xact_lock(hashtext('${schema}')) AS "isMine
 export async function copyOn(client: Client, at: MemberContext): Promise<boolean> {
   // Addresses are the same on every development chain, and after each restart of one. Block hashes are not.
   const cluster = at.read(({ events }) => events.get(newestFirst(membership, 1))?.blockHash);
-  if (cluster === undefined) return false;
+  if (cluster === undefined) {
+    await createEmptyTables(client);
+    return false;
+  }
   const before = await reachedIn(client, cluster);
   const ahead = before === null ? null : at.changes(before);
   if (before !== null && ahead !== null && !isWorthIt(ahead, before.revision)) return false;
@@ -48,6 +51,22 @@ export async function copyOn(client: Client, at: MemberContext): Promise<boolean
   return true;
 }
 
+/**
+ * A new cluster reads no events until somebody needs them. Its tables can be queried all the same, and a database that
+ * is away is noticed.
+ */
+async function createEmptyTables(client: Client): Promise<void> {
+  if (await hasTables(client)) return;
+  await client.query(begin);
+  if ((await client.query(lock)).rows[0].isMine) await client.query(layout);
+  await client.query("COMMIT");
+}
+
+async function hasTables(client: Client): Promise<boolean> {
+  const { rows } = await client.query(`SELECT to_regclass('${schema}.mirror') IS NOT NULL AS is`);
+  return rows[0].is;
+}
+
 function isWorthIt({ changes, reached, isNewest }: Changed, revision: number): boolean {
   // If more follows, the position is saved even without changes: otherwise the same part would be read again.
   return changes.length > 0 || !isNewest || reached.revision - revision > revisionsBehindMax;
@@ -55,8 +74,7 @@ function isWorthIt({ changes, reached, isNewest }: Changed, revision: number): b
 
 /** null if the database has no copy yet. */
 async function reachedIn(client: Client, cluster: string): Promise<{ revision: number } | null> {
-  const there = await client.query(`SELECT to_regclass('${schema}.mirror') IS NOT NULL AS is`);
-  if (!there.rows[0].is) return null;
+  if (!(await hasTables(client))) return null;
   const { rows } = await client.query(`SELECT cluster, revision FROM ${schema}.mirror`);
   const [row] = rows;
   if (row === undefined) return null;

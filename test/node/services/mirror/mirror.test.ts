@@ -64,6 +64,18 @@ test("jobs, their history, workers and reputations are as the cluster has them",
   ]);
 });
 
+test("a cluster that has read no event yet has empty tables, and notices a lost database", async () => {
+  market = createMarket();
+  await Promise.all(clients.map((client) => copyAll(client)));
+  expect(await select("id FROM dstack_cluster.jobs")).toEqual([]);
+  await clients[1]?.end();
+  await expect(copyAll(clients[1])).rejects.toThrow("closed");
+  market.begin();
+  const id = market.create();
+  await copyAll();
+  expect(await select("id FROM dstack_cluster.jobs")).toEqual([{ id }]);
+});
+
 test("texts and times that PostgreSQL does not know hold up nothing", async () => {
   market.register(ann);
   market.say(ann, "POST /api/v1/workers/register", {
