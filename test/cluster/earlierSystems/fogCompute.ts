@@ -258,6 +258,7 @@ export const fogCompute: readonly Row[] = [
   row(
     "F25",
     "docker compose starts nodes with PostgreSQL beside them",
+    elsewhere("test/compose/mirror.test.ts", "gets the URL and the password of a database"),
     elsewhere(
       "test/containers/postgres.test.ts",
       "the databases follow the primary through their nodes",
