@@ -95,6 +95,7 @@ services:
       PEER_HOST: "0.0.0.0"
       PEER_PORT: "8181"
       DATA_DIR: "/data"
+      LOG_DIR: ""
       DSTACK_SIMULATOR_ENDPOINT: ""
       # Makes the wallet this member's own: see docs/security.md.
       WALLET_SECRET: "/keys/wallet"

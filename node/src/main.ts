@@ -24,7 +24,9 @@ async function main(): Promise<void> {
   const { exitBadConfiguration, startNode } = await import("./compose.ts");
   const { loadServices } = await import("./parts/services.ts");
   const read = readConfig(process.env, process.argv.slice(2));
-  const log = createLogger({ level: read.ok ? read.config.logLevel : "info" });
+  const logDir = read.ok ? read.config.logDir : null;
+  const copy = logDir ? (await import("./telemetry/logFile.ts")).logFileIn(logDir) : undefined;
+  const log = createLogger({ level: read.ok ? read.config.logLevel : "info", copy });
   const found = readFiles(read.ok ? read.config : read.files, log);
   if (!read.ok || !found.ok) {
     const problems = [read, found].flatMap((one) => (one.ok ? [] : one.problems));

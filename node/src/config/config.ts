@@ -156,6 +156,8 @@ export type Config = {
   readonly quoteAgeMsMax: number;
   readonly durability: "fsync" | "none";
   readonly logLevel: LogLevel;
+  /** A directory for a copy of the log; null for standard output alone. */
+  readonly logDir: string | null;
 };
 
 /** The TLS settings for clients. */
@@ -269,6 +271,7 @@ const schema = z.object({
   QUOTE_AGE_MS_MAX: wholeNumber(10_000, 86_400_000).default(600_000),
   DURABILITY: oneOf(["fsync", "none"]).default("fsync"),
   LOG_LEVEL: text(logLevels.join(" or "), readLogLevel).default("info"),
+  LOG_DIR: text("a directory's path", (value) => value).optional(),
 });
 
 /** Every variable that a node reads. */
@@ -386,6 +389,7 @@ function configOf(variables: Variables): Config {
     quoteAgeMsMax: variables.QUOTE_AGE_MS_MAX,
     durability: variables.DURABILITY,
     logLevel: variables.LOG_LEVEL,
+    logDir: variables.LOG_DIR ?? null,
   };
 }
 

@@ -19,7 +19,8 @@ const bySource = "each source of events has its own";
 const advice: Readonly<Record<string, string>> = {
   START_BLOCK: `${bySource} \`startBlock\`, see docs/services.md`,
   CONTRACT_ABI_PATH: `${bySource} \`abi\`, see docs/services.md`,
-  JOB_MANAGER_CONTRACT_ADDRESS: "follow the JobBook as the source `jobbook`, see docs/jobs.md",
+  JOB_MANAGER_CONTRACT_ADDRESS:
+    "`dstack-cluster job post` has the cluster follow its JobBook, see docs/jobs.md",
   ENABLE_EVENT_INDEXING: "events are followed unless SERVICES_OFF has `events`",
   INDEXER_POLL_INTERVAL:
     "events are read as blocks come, and the membership contract by CHAIN_POLL_MS",
@@ -31,8 +32,6 @@ const advice: Readonly<Record<string, string>> = {
   ADMIN_WALLET_PRIVATE_KEY: "wallets are derived in the enclave (WALLET_SECRET); remove this key",
   NATS_URL: "workers get their jobs from the nodes, see docs/jobs.md",
   BETANET_URL: "members relay by themselves, see docs/oblivious-requests.md",
-  LOG_DIR:
-    "the log goes to standard output, by LOG_LEVEL; redirect it, or leave it to systemd or Docker",
 };
 
 export const otherNames: readonly string[] = [...Object.keys(aliases), ...Object.keys(advice)];

@@ -53,8 +53,10 @@ export function readUrl(value: string): string | undefined {
 
 /** Checks every part, because the driver's error would show a value that it cannot read. */
 export function readDatabase(given: string): string | undefined {
-  // SQLAlchemy names its driver in the scheme.
-  const value = given.replace(/^(postgres(?:ql)?)\+\w+:/, "$1:");
+  // SQLAlchemy names its driver in the scheme, and asyncpg calls `sslmode` `ssl`.
+  const value = given
+    .replace(/^(postgres(?:ql)?)\+\w+:/, "$1:")
+    .replace(/([?&])ssl=(?=disable|allow|prefer|require|verify-)/, "$1sslmode=");
   const parsed = URL.parse(value);
   if (parsed === null || !/^postgres(ql)?:$/.test(parsed.protocol)) return undefined;
   try {

@@ -7,6 +7,8 @@ export type LoggerOptions = {
   readonly level: "debug" | "info" | "warn" | "error" | "silent";
   /** Standard output by default. */
   readonly destination?: DestinationStream;
+  /** Gets every line as well. @returns a warning for the destination, or null */
+  readonly copy?: ((line: string) => string | null) | undefined;
 };
 
 const tryAgainMs = 500;
@@ -15,7 +17,7 @@ const tryAgainMs = 500;
 const secretFields = ["privateKey", "secret", "seed", "authorization", "quote", "signature"];
 
 /** Lines are written before the call returns, so that none is lost when the process ends. */
-export function createLogger({ level, destination }: LoggerOptions): Log {
+export function createLogger({ level, destination, copy }: LoggerOptions): Log {
   const options = {
     level,
     timestamp: stdTimeFunctions.isoTime,
@@ -26,7 +28,13 @@ export function createLogger({ level, destination }: LoggerOptions): Log {
     },
     hooks: { streamWrite: (line: string) => printableLines(withoutCredentials(line)) },
   };
-  return logOver(pino(options, destination ?? standardOutput()));
+  const output = destination ?? standardOutput();
+  function write(line: string): void {
+    output.write(line);
+    const warning = copy?.(line) ?? null;
+    if (warning !== null) pino(options, output).warn({}, warning);
+  }
+  return logOver(pino(options, { write }));
 }
 
 /** The output may be full for a while. Lines are lost then, but the node goes on. */

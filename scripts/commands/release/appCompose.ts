@@ -21,7 +21,7 @@ const variable = /\$\{([A-Za-z_][A-Za-z0-9_]*)[^}]*\}/g;
 
 /** Variables that must match the compose file's own ports, volumes and mounts. */
 const ofTheContainer = [
-  ...["HTTP_HOST", "HTTP_PORT", "PEER_HOST", "PEER_PORT", "DATA_DIR"],
+  ...["HTTP_HOST", "HTTP_PORT", "PEER_HOST", "PEER_PORT", "DATA_DIR", "LOG_DIR"],
   ...[
     "DSTACK_SIMULATOR_ENDPOINT",
     "WALLET_SECRET",

@@ -67,7 +67,7 @@ const adaptNode: AdaptNode = (number, command) => {
     CORS_ORIGINS: JSON.stringify([frontend]),
     ...(database && { DATABASE_URL: database.url.replace(/^\w+/, "postgresql+asyncpg") }),
     LOG_LEVEL: "DEBUG",
-    LOG_DIR: "logs",
+    LOG_DIR: logDir(),
     START_BLOCK: "0",
     SNAKE_CASE: "on",
     NATS_URL: "nats://localhost:4222",
@@ -83,6 +83,7 @@ export async function closeScene(): Promise<void> {
 }
 
 export const urlOf = (position: number): string => cluster.nodes[position]?.url ?? "";
+export const logDir = (): string => join(dataDir ?? "", "own-logs");
 export const logOf = (position: number): string =>
   readFileSync(cluster.nodes[position]?.logFile ?? "", "utf8");
 export const chain = () => rpcEndpoint(cluster.rpcUrl, 0, 30_000);

@@ -1,4 +1,6 @@
 /** VeriFrame: workers, jobs and an index of contracts' events. Its clients write snake_case. */
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
 import * as Hex from "ox/Hex";
 import { expect } from "vitest";
 import { readRecord } from "../../../scripts/testbed/cluster/record.ts";
@@ -12,6 +14,7 @@ import {
   having,
   type Json,
   leader,
+  logDir,
   logOf,
   pluck,
   read,
@@ -259,9 +262,10 @@ export const veriframe: readonly Row[] = [
     elsewhere("test/containers/work.test.ts", "a job reads its inputs, and writes its result"),
     elsewhere("test/cluster/jobs/workflows.ts", "a browser renders a picture for the cluster"),
   ),
-  row("V28", "logs go to the console, which a local cluster keeps in logs/", async () => {
-    expect(cluster.nodes[third]?.logFile).toMatch(/logs.node3\.log$/);
-    expect(logOf(third)).toMatch(/LOG_DIR: ignored; .*standard output/);
+  row("V28", "logs go to the console, and to a file in LOG_DIR", async () => {
+    const [first = ""] = readFileSync(join(logDir(), "node.log"), "utf8").split("\n");
+    expect(first).toContain('"msg":"starting"');
+    expect(logOf(third)).toContain(first);
   }),
   row(
     "V29",

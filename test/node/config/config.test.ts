@@ -80,6 +80,7 @@ test("what a node cannot guess is enough; the rest has the protocol's defaults",
     quoteAgeMsMax: 600_000,
     durability: "fsync",
     logLevel: "info",
+    logDir: null,
   });
 });
 

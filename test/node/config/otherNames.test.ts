@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { type Environment, readConfig } from "../../../node/src/config/config.ts";
+import { type Environment, readConfig, variableNames } from "../../../node/src/config/config.ts";
 import { otherNames } from "../../../node/src/config/otherNames.ts";
 
 const required = {
@@ -32,6 +32,10 @@ test.each([
   [{ API_PORT: "tcp://10.0.0.1:80" }, { httpPort: 8_080 }],
   [{ DATABASE_URL: "postgresql+asyncpg://u:p@db/x" }, { databaseUrl: "postgresql://u:p@db/x" }],
   [
+    { DATABASE_URL: "postgresql+asyncpg://u:p@db/x?ssl=verify-full" },
+    { databaseUrl: "postgresql://u:p@db/x?sslmode=verify-full" },
+  ],
+  [
     { CORS_ORIGINS: '["http://a:3000", "https://b"]' },
     { corsOrigins: ["http://a:3000", "https://b"] },
   ],
@@ -44,6 +48,21 @@ test.each(otherNames)("%s gets one warning, which does not repeat its value", (n
   const { warnings } = read({ [name]: "top secret" });
   expect(warnings).toEqual([expect.stringMatching(`^${name}: ignored`)]);
   expect(warnings.join()).not.toContain("top secret");
+});
+
+test.each([
+  ["Canteen", "BLOCKCHAIN_PROVIDER CONTRACT_ADDRESS MEMORY_MB P2P_PORT WEB_PORT"],
+  [
+    "Lamda",
+    "DATABASE_URL NATS_URL BSC_RPC_URL OPBNB_RPC_URL JOB_MANAGER_CONTRACT_ADDRESS NODE_REPUTATION_CONTRACT_ADDRESS ADMIN_WALLET_PRIVATE_KEY API_PORT ENVIRONMENT",
+  ],
+  ["Fog Compute", "API_HOST API_PORT DATABASE_URL BETANET_URL CORS_ORIGINS"],
+  [
+    "VeriFrame",
+    "STARKNET_RPC_URL CONTRACT_ABI_PATH NETWORK ENABLE_EVENT_INDEXING START_BLOCK INDEXER_POLL_INTERVAL LOG_LEVEL LOG_DIR",
+  ],
+])("no variable of %s is passed over in silence", (_, names) => {
+  expect([...variableNames, ...otherNames]).toEqual(expect.arrayContaining(names.split(" ")));
 });
 
 test("options win over variables, and are checked like them", () => {

@@ -1,0 +1,51 @@
+import { readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { logFileIn } from "../../../node/src/telemetry/logFile.ts";
+import { createLogger } from "../../../node/src/telemetry/logger.ts";
+import { temporaryDirectory } from "../storage/sample.ts";
+
+function logging() {
+  const folder = join(temporaryDirectory(), "logs");
+  const lines: string[] = [];
+  const destination = { write: (line: string) => void lines.push(line) };
+  const log = createLogger({ level: "info", destination, copy: logFileIn(folder) });
+  return { folder, file: join(folder, "node.log"), lines, log };
+}
+
+test("the file has the lines of the output, as redacted, for the node's user alone", () => {
+  const { file, lines, log } = logging();
+  log.info({ secret: "hunter2" }, "reached https://user:hunter2@rpc.example");
+  log.debug({}, "below the level");
+  log.child({ part: "chain" }).warn({}, "away");
+  expect(lines).toHaveLength(2);
+  expect(readFileSync(file, "utf8")).toBe(lines.join(""));
+  expect(readFileSync(file, "utf8")).not.toContain("hunter2");
+  expect(statSync(file).mode & 0o777).toBe(0o600);
+});
+
+test("two files of bounded size keep the newest lines, also over restarts", () => {
+  const folder = temporaryDirectory();
+  for (const line of ["één\n", "two\n", "six\n", "ten\n", "end\n"]) logFileIn(folder, 8)(line);
+  const files = readdirSync(folder).map((name) => [name, readFileSync(join(folder, name), "utf8")]);
+  expect(Object.fromEntries(files)).toEqual({
+    "node.previous.log": "two\nsix\n",
+    "node.log": "ten\nend\n",
+  });
+});
+
+test("a directory that cannot be written gets one warning, and lines once it can", () => {
+  const { folder, file, lines, log } = logging();
+  writeFileSync(folder, "a file in its place");
+  log.info({}, "first");
+  log.info({}, "second");
+  rmSync(folder);
+  log.info({}, "third");
+  expect(lines.map((line) => JSON.parse(line).msg)).toEqual([
+    "first",
+    expect.stringMatching(/^LOG_DIR: expected a directory that this user can write.*logs/),
+    "second",
+    "third",
+  ]);
+  expect(readFileSync(file, "utf8")).toBe(lines[3]);
+});
