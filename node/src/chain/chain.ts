@@ -75,7 +75,7 @@ export type ClusterChain = Chain & {
   readonly readMandates: ReadMandates;
   /** Endpoints, such as "rpc 2 (host:port)", that differed from a quorum at the last read. */
   disagreeing(): readonly string[];
-  readonly funds: Pick<Funds, "balance" | "leaderChanges" | "problem">;
+  readonly funds: Pick<Funds, "balance" | "leaderChanges" | "problem" | "recent">;
   /** For wallets that all members share. @param rpcUrls endpoints of another chain */
   readonly share: (wallet: Wallet, rpcUrls?: readonly string[]) => Promise<SharedWallet>;
 };

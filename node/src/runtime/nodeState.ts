@@ -6,7 +6,7 @@ import { CallError } from "./calls/calls.ts";
 import type { Mandates } from "./contract/mandates.ts";
 import type { MemberServices } from "./hosting/atMember.ts";
 import type { Member } from "./member.ts";
-import type { Count } from "./ports.ts";
+import type { Count, Transaction } from "./ports.ts";
 import { createDependencies, type Dependencies } from "./report/dependencies.ts";
 
 /** Filled as the node starts. Only `compose.ts` and `parts/` write to it. */
@@ -28,6 +28,7 @@ export type NodeState = {
       readonly leaderChanges: () => number | null;
       /** Why transactions fail, or soon will; null if all is well. */
       readonly problem: () => string | null;
+      readonly recent: () => readonly Transaction[];
     };
   } | null;
   /** Why the last read of the contract failed; null if it succeeded. */

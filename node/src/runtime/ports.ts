@@ -129,6 +129,17 @@ export type ChainFault =
   /** Too many of this wallet's transactions wait for a block, so no more are sent. */
   | { readonly code: "chain.congested"; readonly waiting: number };
 
+/** A transaction of this node's wallet that has ended. */
+export type Transaction = {
+  /** The name of the contract's function. */
+  readonly call: string;
+  /** As in the metric `chain_transactions_total`. */
+  readonly outcome: string;
+  /** null if it was not sent, such as one that would revert. */
+  readonly hash: string | null;
+  readonly endedMs: number;
+};
+
 /** This node's registration with the contract. */
 export type Standing =
   | { readonly kind: "no-token"; readonly wallet: MemberId }

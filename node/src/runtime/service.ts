@@ -11,7 +11,7 @@ import type { Moment, Store } from "../store/store.ts";
 import type { SpaceName } from "../store/writes.ts";
 import type { BootProof, VerifyWorkload } from "./attestation.ts";
 import type { AtMember } from "./hosting/atMember.ts";
-import type { PeerTraffic } from "./ports.ts";
+import type { PeerTraffic, Transaction } from "./ports.ts";
 import type { Signed } from "./proofs/proof.ts";
 import type { Receipt } from "./proofs/receipt.ts";
 import type { Outage, PartStatus } from "./report/dependencies.ts";
@@ -239,6 +239,8 @@ export type Service = {
   members(): readonly MemberStatus[];
   /** The other members. */
   peers(): readonly PeerStatus[];
+  /** The last ones of this node's wallet, newest first. */
+  transactions(): readonly Transaction[];
   /** Available at any time, also while the node starts. */
   live(): LiveReport;
   /** @param mayRead values of other keys are left out */

@@ -160,6 +160,7 @@ export function fixture(overrides: Partial<Service> = {}): Fixture {
     }),
     members: () => [],
     peers: () => [],
+    transactions: () => [],
     live: () => live,
     log(from, limit) {
       asked.push(["log", from, limit]);

@@ -5,7 +5,7 @@
  * Nothing here matters for safety, so the answer of a single endpoint is enough for a warning.
  */
 import type { MemberId } from "../../consensus/state/ids.ts";
-import type { Log } from "../../runtime/ports.ts";
+import type { Log, Transaction } from "../../runtime/ports.ts";
 import type { Endpoints } from "../endpoints/failover.ts";
 import { answerAs, hexWei, RpcRefusal } from "../endpoints/rpc.ts";
 import { ChainError } from "../errors.ts";
@@ -18,6 +18,9 @@ export type Funds = {
   leaderChanges(): number | null;
   /** Why transactions fail, as one just did, or soon will; null if they should not. */
   problem(): string | null;
+  /** The last transactions since this node's start, newest first. */
+  recent(): readonly Transaction[];
+  noteEnded(transaction: Transaction): void;
   /** Call this with the reason when a transaction failed, or with null when it was mined. */
   noteFailure(reason: string | null): void;
   /** Call this with the reason when a transaction offers less than the current price, or else with null. */
@@ -29,6 +32,7 @@ export type Funds = {
 /** The gas for a certificate in a small roster, with the reserve that a transaction adds. */
 const leaderChangeGas = 250_000n;
 const leaderChangesMin = 10n;
+const recentMax = 100;
 const lookEveryMs = 300_000;
 const lookSoonMs = 5_000;
 /** While something is wrong, so that whoever sends money soon sees that it helped. */
@@ -48,6 +52,7 @@ export function watchFunds(options: {
   let failed: string | null = null;
   let dear: string | null = null;
   let notedMs = 0;
+  let recent: readonly Transaction[] = [];
 
   async function look(): Promise<void> {
     const nowMs = performance.now();
@@ -86,6 +91,10 @@ export function watchFunds(options: {
     balance: () => inCoins(balance),
     leaderChanges: () => (pays === null ? null : Number(pays)),
     problem: () => [failed, dear, low].filter((one) => one !== null).join("; ") || null,
+    recent: () => recent,
+    noteEnded(transaction) {
+      recent = [transaction, ...recent].slice(0, recentMax);
+    },
     noteFailure(reason) {
       failed = reason;
       notedMs = performance.now();

@@ -28,7 +28,7 @@ export type SenderOptions = {
   readonly currentFees: () => Promise<Fees>;
   /** Maximum cost of a transaction and its replacements, in wei. */
   readonly costMax: bigint;
-  readonly funds: Pick<Funds, "noteFailure" | "noteCeiling">;
+  readonly funds: Pick<Funds, "noteFailure" | "noteCeiling" | "noteEnded">;
   readonly chainId: number;
   readonly contract: string;
   readonly wallet: Wallet;
@@ -60,17 +60,23 @@ export function createSender(options: SenderOptions): (call: ContractCall) => Pr
   let queue: Promise<unknown> = Promise.resolve();
 
   async function send(call: ContractCall): Promise<void> {
+    let sent: Sent | undefined;
+    function end(outcome: string): void {
+      count("chain_transactions_total", { call: call.name, outcome });
+      funds.noteEnded({ call: call.name, outcome, hash: sent?.hash ?? null, endedMs: Date.now() });
+    }
     try {
       const turn = queue.then(() => submit(call));
       queue = turn.catch(() => undefined);
-      await settle(call, await turn);
+      sent = await turn;
+      await settle(call, sent);
       funds.noteFailure(null);
-      count("chain_transactions_total", { call: call.name, outcome: "mined" });
+      end("mined");
     } catch (error) {
       endpoints.rotate();
       const refusal = refusalOf(call.name, error);
       const outcome = outcomes[refusal.fault.code];
-      count("chain_transactions_total", { call: call.name, outcome });
+      end(outcome);
       // If the contract does not need the call, this is not a problem of the wallet.
       if (outcome !== "reverted") funds.noteFailure(refusal.message);
       throw refusal;

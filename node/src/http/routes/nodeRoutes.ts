@@ -71,6 +71,12 @@ export const nodeRoutes: readonly Endpoint[] = [
   },
   {
     method: "GET",
+    path: "/transactions",
+    about: "the last 100 transactions of this node's wallet since its start, newest first",
+    handle: ({ service }) => answerJson(service.transactions()),
+  },
+  {
+    method: "GET",
     path: "/log",
     about: "log entries; ?from=&limit=",
     query: { from: "the first index; by default the newest page", limit: "at most 1000" },

@@ -80,6 +80,7 @@ function stationWith(
         balance: () => 0,
         leaderChanges: () => 0,
         problem: () => "the wallet has no money",
+        recent: () => [],
       },
     },
     member: member as Member,
