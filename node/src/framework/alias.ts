@@ -80,6 +80,18 @@ export function translated(alias: Alias, schema: z.ZodType | undefined, given: u
   return schema === undefined && Object.keys(all).length === 0 ? undefined : all;
 }
 
+const otherNames = new WeakMap<z.ZodType, string>();
+
+/** For a parameter of a query that clients of earlier systems send to the same path under another name. */
+export function alsoNamed<Schema extends z.ZodType>(name: string, schema: Schema): Schema {
+  const about = [schema.description ?? [], `also named \`${name}\``].flat();
+  const described = schema.describe(about.join("; "));
+  otherNames.set(described, name);
+  return described;
+}
+
+export const otherNameOf = (schema: z.ZodType): string | undefined => otherNames.get(schema);
+
 /** Like `readAs`, but what the schema refuses is read once more with its names in snake_case translated. */
 export function readInAnyCase(schema: z.ZodType, part: string, given: unknown) {
   const read = readAs(schema, part, given);

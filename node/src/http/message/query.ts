@@ -8,15 +8,20 @@ export type Query = ReadonlyMap<string, string>;
 
 /**
  * @param search the URL's query without its question mark
+ * @param isOtherName tells whether a name that is not known stands for a known one
  * @throws RequestError request.invalid for an unknown or a repeated parameter
  */
-export function readQuery(search: string, known: readonly string[]): Query {
+export function readQuery(
+  search: string,
+  known: readonly string[],
+  isOtherName = (_sent: string, _own: string) => false,
+): Query {
   const query = new Map<string, string>();
   if (search === "") return query;
   for (const [sent, value] of new URLSearchParams(search)) {
     const name = known.includes(sent)
       ? sent
-      : (known.find((own) => snakeCase(own) === sent) ?? sent);
+      : (known.find((own) => snakeCase(own) === sent || isOtherName(sent, own)) ?? sent);
     if (!known.includes(name)) {
       const expected = known.length === 0 ? "none" : known.join(" or ");
       throw invalid(name, `unknown query parameter ${quoted(name)}: expected ${expected}`);

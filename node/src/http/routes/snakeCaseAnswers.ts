@@ -21,10 +21,7 @@ export const answersInSnakeCase = ({ name }: AnyService): boolean => known.has(n
 
 export function withSnakeCase(endpoint: Endpoint): Endpoint {
   const { alias, declared, handle } = endpoint;
-  // A watched table is the same in one answer and in a stream.
-  const isMeant = declared
-    ? answersInSnakeCase(declared.definition) && declared.call.kind !== "watch"
-    : alias !== undefined;
+  const isMeant = declared ? answersInSnakeCase(declared.definition) : alias !== undefined;
   if (!isMeant) return endpoint;
   return { ...endpoint, handle: async (...given) => widened(await handle(...given)) };
 }
@@ -32,10 +29,33 @@ export function withSnakeCase(endpoint: Endpoint): Endpoint {
 async function widened(own: Answer | Response): Promise<Answer | Response> {
   const isResponse = own instanceof Response;
   const type = isResponse ? own.headers.get("content-type") : own.type;
+  if (isResponse && type === "text/event-stream" && own.body !== null) {
+    return new Response(own.body.pipeThrough(widenedEvents()), { headers: own.headers });
+  }
   if (own.status !== 200 || type !== jsonType || !own.body) return own;
   const text = isResponse ? await own.text() : own.body;
   const answer = await clientWork.runSteps(widenedSteps(text));
   return isResponse ? answer : { ...own, body: answer.body };
+}
+
+/** Each piece of a watch's stream has whole events. WebSockets are made from the same stream. */
+function widenedEvents(): TransformStream<Uint8Array, Uint8Array> {
+  return new TransformStream({
+    async transform(piece, controller) {
+      const lines = Buffer.from(piece).toString().split("\n");
+      controller.enqueue(Buffer.from(await clientWork.runSteps(widenedLines(lines))));
+    },
+  });
+}
+
+function* widenedLines(lines: string[]): Steps<string> {
+  const start = "data: ";
+  for (const [at, line] of lines.entries()) {
+    if (!line.startsWith(start)) continue;
+    lines[at] = start + JSON.stringify(inBothCases(JSON.parse(line.slice(start.length))));
+    yield;
+  }
+  return lines.join("\n");
 }
 
 function* widenedSteps(text: string): Steps<Answer> {

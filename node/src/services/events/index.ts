@@ -3,6 +3,7 @@
  * by its ABI. For handlers of events see `handlers.ts`.
  */
 import { reasonOf } from "../../errors.ts";
+import { alsoNamed } from "../../framework/alias.ts";
 import { z } from "../../framework/service.ts";
 import { declarationsIn, eventsByTopic } from "./abi.ts";
 import { follow, membership } from "./daemon.ts";
@@ -24,16 +25,19 @@ const hexIn = (digits: number) =>
     .regex(new RegExp(`^0x[0-9a-fA-F]{${digits}}$`), `expected 0x and ${digits} hex digits`)
     .transform((text) => text.toLowerCase());
 
+const limit = whole.pipe(z.int().min(1).max(1_000));
 const querySchema = z.object({
   source: z.string().optional().describe("`cluster`: the main events of jobs and workers"),
-  name: z.string().optional(),
-  contract: hexIn(40).optional(),
+  name: alsoNamed("event_name", z.string().optional()),
+  contract: alsoNamed("contract_address", hexIn(40).optional()),
   block: whole.optional(),
+  fromBlock: whole.optional(),
+  toBlock: whole.optional().describe("the last block that counts"),
   transaction: hexIn(64).optional(),
   state: z.enum(["confirmed", "reverted"]).optional(),
   processed: z.stringbool().optional().describe("whether all services have handled it"),
   skip: whole.default(0),
-  limit: whole.pipe(z.int().min(1).max(1_000)).default(100),
+  limit: limit.default(100),
 });
 
 const abi = z.array(z.union([z.string(), z.looseObject({ type: z.string() })])).min(1);
@@ -85,8 +89,13 @@ export const events = base
     {
       about:
         "each service's next event, why it failed and when it is retried; `isPassedOver`: skipped as unreadable",
+      query: querySchema.pick({ name: true, skip: true }).extend({ limit: limit.optional() }),
     },
-    (c) => unprocessed(c),
+    (c) => {
+      const { name, skip, limit = Infinity } = c.query;
+      const named = unprocessed(c).filter(({ event }) => name === undefined || event.name === name);
+      return named.slice(skip, skip + limit);
+    },
   )
   .query(
     "GET /api/v1/events/summary/stats",

@@ -12,12 +12,19 @@ type Conditions = "source" | "name" | "contract" | "block" | "transaction" | "st
 /** undefined for any value. */
 export type Wanted = { readonly [Name in Conditions]?: Listed[Name] | undefined };
 
+type Bounds = {
+  readonly skip: number;
+  readonly limit: number;
+  readonly fromBlock?: number | undefined;
+  readonly toBlock?: number | undefined;
+};
+
 /** Some 0.5 ms of work. */
 const eventsAtOnce = 50;
 
 export function* select(
   c: Tables,
-  { skip, limit, ...wanted }: Wanted & { readonly skip: number; readonly limit: number },
+  { skip, limit, fromBlock = 0, toBlock = Infinity, ...wanted }: Wanted & Bounds,
 ): Steps<readonly Listed[]> {
   const conditions = Object.entries(wanted).filter(([, value]) => value !== undefined);
   const found: Listed[] = [];
@@ -25,6 +32,7 @@ export function* select(
   for (const event of isAboutCluster(c, wanted) ? ofCluster(c) : ofChain(c, wanted)) {
     looked += 1;
     if (looked % eventsAtOnce === 0) yield;
+    if (event.block < fromBlock || event.block > toBlock) continue;
     if (conditions.some(([name, value]) => event[name as keyof Wanted] !== value)) continue;
     if (left > 0) left -= 1;
     else if (found.push(event) === limit) break;

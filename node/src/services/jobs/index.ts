@@ -23,7 +23,7 @@ import { withSchedules } from "./schedules.ts";
 import { cid, complete, order } from "./schema.ts";
 import { choices, choicesIn, strategy } from "./strategy.ts";
 import { noTotals, overview, overviewOf } from "./totals.ts";
-import { listed, newsOf, page, queueOf, viewOf, wanted } from "./views.ts";
+import { listed, newsOf, page, part, partOf, queueOf, viewOf, wanted } from "./views.ts";
 import { claim, heartbeat, heldBy, submit } from "./workerCalls.ts";
 
 const open = true;
@@ -63,7 +63,11 @@ export const jobs = withSchedules(base)
   })
   .query(
     "GET /api/v1/workers/:address/jobs",
-    { open, about: "a worker's current, finished and failed jobs", query: z.object(page) },
+    {
+      open,
+      about: "a worker's current, finished and failed jobs",
+      query: z.object({ status: wanted.shape.status, ...page }),
+    },
     function* (c) {
       const worker = c.params.address.toLowerCase();
       const page = yield* listed(c, { ...c.query, worker });
@@ -78,15 +82,14 @@ export const jobs = withSchedules(base)
       open,
       about:
         "jobs offered to a worker, then others that it may claim; without a worker, all open jobs that are not postponed",
-      query: z.object({ worker: address.optional(), limit: page.limit }),
+      query: z.object({ worker: wanted.shape.worker, ...page }),
     },
     function* (c) {
-      const { worker: by, limit } = c.query;
-      if (by === undefined)
-        return yield* listed(c, { status: "open", isDue: true, skip: 0, limit });
+      const { worker: by, skip, limit } = c.query;
+      if (by === undefined) return yield* listed(c, { status: "open", isDue: true, skip, limit });
       const worker = workerAt(c, by);
       return availableTo(c, worker)
-        .slice(0, limit)
+        .slice(skip, skip + limit)
         .map((job) => viewOf(c, job));
     },
   )
@@ -145,9 +148,9 @@ export const jobs = withSchedules(base)
       return viewOf(c, c.jobs.get(id) ?? c.refuse(404, "job.unknown"));
     },
   )
-  .query("GET /api/v1/jobs/:id/events", { open, about: "a job's history" }, (c) => {
+  .query("GET /api/v1/jobs/:id/events", { open, about: "a job's history", query: part }, (c) => {
     if (!c.jobs.has(c.params.id)) c.refuse(404, "job.unknown");
-    return [...c.history.entries(`${c.params.id}/`)].map(([, row]) => row);
+    return partOf([...c.history.entries(`${c.params.id}/`)], c.query).map(([, row]) => row);
   })
   .query("GET /api/v1/jobs/:id/output", { open, about: "a job's output, as text" }, (c) => {
     const detail = "there is none: expected a job whose result was submitted with its output";

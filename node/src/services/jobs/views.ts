@@ -1,4 +1,5 @@
 /** Jobs as clients see them. */
+import { alsoNamed } from "../../framework/alias.ts";
 import { type QueryContext, z } from "../../framework/service.ts";
 import type { Rows } from "../../framework/tables.ts";
 import type { Steps } from "../../store/steps.ts";
@@ -63,13 +64,20 @@ export const page = {
   limit: z.coerce.number().int().min(1).max(200).default(50),
 };
 
+/** For a history, which is whole by default. */
+export const part = z.object({ skip: page.skip, limit: page.limit.unwrap().optional() });
+
+export function partOf<Row>(rows: readonly Row[], { skip, limit }: z.output<typeof part>): Row[] {
+  return rows.slice(skip, skip + (limit ?? rows.length));
+}
+
 export const wanted = z.object({
   status: z
     .enum([...status.options, "paused", "pending", "completed"])
     .optional()
     .describe("`pending`: open; `completed`: with a result that stands or is reviewed"),
-  creator: address.optional(),
-  worker: address.optional(),
+  creator: alsoNamed("creator_address", address.optional()),
+  worker: alsoNamed("worker_address", address.optional()),
   /** Jobs that are decided, but whose money is still in the contract. Anyone may submit the proof. */
   unsettled: z.stringbool().optional(),
   /** In the token's smallest unit. */
@@ -77,12 +85,10 @@ export const wanted = z.object({
     .string()
     .regex(/^\d{1,78}$/)
     .optional(),
-  minReputation: z.coerce
-    .number()
-    .int()
-    .min(0)
-    .optional()
-    .describe("jobs that ask for at least this"),
+  minReputation: alsoNamed(
+    "min_reputation_required",
+    z.coerce.number().int().min(0).optional().describe("jobs that ask for at least this"),
+  ),
   ...page,
 });
 

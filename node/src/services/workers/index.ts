@@ -6,7 +6,7 @@ import { service, z } from "../../framework/service.ts";
 import { type ChainEvent, onEvents } from "../events/handlers.ts";
 import { countUse } from "../jobs/capacity.ts";
 import { planSoon } from "../jobs/planning.ts";
-import { newsOf } from "../jobs/views.ts";
+import { newsOf, part, partOf } from "../jobs/views.ts";
 import { address, speakerOf, spoken } from "../signed.ts";
 import { type Books, books, count, page } from "./books.ts";
 import { type Beat, beatBody, withDevices } from "./devices.ts";
@@ -220,9 +220,11 @@ export const workers = withDevices(base, beat)
   })
   .query(
     "GET /api/v1/workers/:address/reputation-history",
-    { open, about: "every change of its reputation: their sum is the score" },
-    ({ reputation, params }) =>
-      [...reputation.entries(`${params.address.toLowerCase()}/`)].map(([, row]) => row),
+    { open, about: "every change of its reputation: their sum is the score", query: part },
+    ({ reputation, params, query }) =>
+      partOf([...reputation.entries(`${params.address.toLowerCase()}/`)], query).map(
+        ([, row]) => row,
+      ),
   )
   .command("POST /api/v1/workers/:address/verify", { about: "marks a worker as verified" }, (c) => {
     const known = c.workers.get(c.params.address.toLowerCase());

@@ -142,6 +142,9 @@ test("a handler that fails is tried again, holds up those behind, and is shown",
       error: "the books are closed",
     },
   ]);
+  const asked = (query: object) => get("/api/v1/events/unprocessed", query);
+  expect(asked({ limit: "1" })).toHaveLength(1);
+  expect([asked({ skip: "1" }), asked({ name: "Other" })]).toEqual([[], []]);
   await cluster.advance(60_000);
   expect(get("/heard")).toEqual(["confirmed 1", "confirmed 2"]);
 });
