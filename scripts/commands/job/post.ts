@@ -10,7 +10,7 @@ import { RefusedError } from "../../../node/client/index.ts";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { cidOf } from "../../../node/src/services/content/cid.ts";
 import { fileBytesMax } from "../../../node/src/services/content/parts.ts";
-import { complete, order } from "../../../node/src/services/jobs/schema.ts";
+import { complete, type Order, order } from "../../../node/src/services/jobs/schema.ts";
 import type { Tier } from "../../../node/src/services/jobs/tiers.ts";
 import type { Env } from "../../../node/src/services/sealedEnv.ts";
 import { sortedJson } from "../../../node/src/services/typedCall.ts";
@@ -70,10 +70,9 @@ export async function post(
   wanted: Wanted,
   say: (sentence: string) => void,
 ): Promise<Posted> {
-  const { market, account, book } = parts;
   const files = await filesOf(wanted);
   const { after, afterState, notBefore } = wanted;
-  await requirePredecessors(market, after ?? []);
+  await requirePredecessors(parts.market, after ?? []);
   const body = {
     ...(await descriptionOf(parts, wanted, files)),
     deadline: (notBefore ?? Math.floor(Date.now() / 1_000)) + wanted.hours * 3_600,
@@ -81,13 +80,31 @@ export async function post(
     afterState,
     notBefore,
   };
+  return await postFunded(parts, { body, reward: wanted.reward, files: files.all }, say);
+}
+
+type Funded = {
+  readonly body: Pick<Order, "deadline" | "reviewSeconds"> & { readonly inputs: readonly string[] };
+  /** In wei. */
+  readonly reward: bigint;
+  /** To upload, by CID. */
+  readonly files: Files["all"];
+};
+
+/** Funds a job that is described by `body`. @throws UsageError before anything is paid; Error */
+export async function postFunded(
+  parts: Parts,
+  { body, reward, files }: Funded,
+  say: (sentence: string) => void,
+): Promise<Posted> {
+  const { market, account, book } = parts;
   const { deadline, reviewSeconds, inputs } = body;
   const text = sortedJson(body);
   const { error } = complete(order).safeParse(JSON.parse(text));
   if (error !== undefined) throw new UsageError(z.prettifyError(error));
   await follow(market, book);
   const funding = {
-    reward: wanted.reward,
+    reward,
     deadline,
     reviewSeconds,
     descriptionHash: Hash.keccak256(Hex.fromString(text)),
@@ -101,7 +118,7 @@ export async function post(
   try {
     await untilKnown(market, id);
     await bring(parts, id, files);
-    const { size } = files.all;
+    const { size } = files;
     say(
       size === 1
         ? "1 file is kept by the members, by its CID"
@@ -196,7 +213,7 @@ export async function descriptionOf(
   };
 }
 
-async function bring({ market, content }: Parts, id: string, { all }: Files): Promise<void> {
+async function bring({ market, content }: Parts, id: string, all: Files["all"]): Promise<void> {
   // The member that gets the files has to know their creator, and may be a moment behind the one that told of the job.
   await market.raw("GET", `/api/v1/jobs/${id}?consistency=linearizable`, {});
   for (const bytes of all.values()) await content.keep(bytes);

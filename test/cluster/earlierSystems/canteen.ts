@@ -22,7 +22,7 @@ import {
   third,
   urlOf,
 } from "./scene.ts";
-import { image, order } from "./stories.ts";
+import { diagnoses, image, order } from "./stories.ts";
 
 const replicas = "test/containers/deployments/replicas.test.ts";
 const connected = { connected: true, roundTripMs: expect.any(Number) };
@@ -94,6 +94,13 @@ export const canteen: readonly Row[] = [
   row(
     "C9",
     "a deployment becomes containers, which follow it",
+    async () => {
+      await order("deploy", "mill", image, 1, "");
+      await shows("/api/v1/deployments/mill", {
+        waiting: expect.stringContaining("no container engine"),
+      });
+      await order("remove", "mill");
+    },
     elsewhere(replicas, "a member that is killed is replaced"),
   ),
   row("C10", "a client library calls the members", async () => {
@@ -134,6 +141,14 @@ export const canteen: readonly Row[] = [
   row(
     "C16",
     "usual faults are named with their remedies",
+    async () => {
+      const wrong = {
+        check: "database",
+        result: "ill",
+        remedy: expect.stringContaining("postgres://"),
+      };
+      expect(await diagnoses("nonsense")).toEqual(having(wrong));
+    },
     elsewhere("test/node/config/config.test.ts", "all problems come at once"),
     elsewhere("test/scripts/commands/doctor/local.test.ts", "a socket without an engine is ill"),
     elsewhere("test/cluster/deploy.test.ts", "the doctor says what is ill in one line"),

@@ -25,7 +25,7 @@ import {
   third,
   urlOf,
 } from "./scene.ts";
-import { failover, withPermissions } from "./stories.ts";
+import { diagnoses, failover, withPermissions } from "./stories.ts";
 
 const contract = () => membershipReader(chain(), cluster.deployment.contract);
 const local = () => ["--data-dir", cluster.layout.dataDir];
@@ -168,7 +168,10 @@ export const distributedCounter: readonly Row[] = [
   row(
     "D24",
     "the doctor examines a local cluster",
-    elsewhere("test/cluster/jobs.test.ts", "the doctor finds the local cluster well"),
+    async () => {
+      const checks = ["local cluster", "contract"].map((check) => ({ check, result: "well" }));
+      expect(await diagnoses()).toEqual(having(...checks));
+    },
     elsewhere(
       "test/scripts/commands/doctor/local.test.ts",
       "processes that the record has forgotten",

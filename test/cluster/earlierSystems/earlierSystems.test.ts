@@ -11,8 +11,20 @@ import { distributedCounter } from "./distributedCounter.ts";
 import { fogCompute } from "./fogCompute.ts";
 import { lamda } from "./lamda.ts";
 import { isLate } from "./row.ts";
-import { ask, call, closeScene, openScene, read, signed, third } from "./scene.ts";
-import { creator, doneJob, newKey, silentWorker, withPermissions } from "./stories.ts";
+import {
+  ask,
+  call,
+  closeScene,
+  having,
+  openScene,
+  read,
+  signed,
+  soon,
+  third,
+  urlOf,
+} from "./scene.ts";
+import { creator, doneJob, listen, newKey, silentWorker, withPermissions } from "./stories.ts";
+import { closeAdapters } from "./unchanged.ts";
 import { veriframe } from "./veriframe.ts";
 
 const systems = [
@@ -28,7 +40,7 @@ beforeAll(async () => {
   // Its lease runs out while other rows are checked.
   await silentWorker();
 });
-afterAll(closeScene);
+afterAll(() => closeAdapters().finally(closeScene));
 
 test.for(systems)("$system has each of its rows once", ({ letter, count, rows }) => {
   const ids = Array.from({ length: count }, (_, at) => `${letter}${at + 1}`);
@@ -64,11 +76,15 @@ test("only a member with SNAKE_CASE answers with those names too", async () => {
     expect(await read(path, third), path).toHaveProperty(name);
     expect(await read(path), path).not.toHaveProperty(name);
   }
+  const changes = await listen("/api/v1/workers/live", urlOf(third));
   const route = "POST /api/v1/workers/register";
   const body = { capabilities: { cpu: 1, memory_mb: 64, docker: false, wasm: false } };
   expect(await call(route, signed(key, route, body), { at: third })).toMatchObject({
     capabilities: { memoryMb: 64, memory_mb: 64 },
   });
+  await soon(() => changes.flatMap((one) => one.changes ?? [])).toEqual(
+    having({ row: expect.objectContaining({ jobsFailed: 0, jobs_failed: 0 }) }),
+  );
 });
 
 test("with permissions on, another name opens nothing", () =>

@@ -35,6 +35,7 @@ import {
   passSeconds,
   transact,
 } from "./stories.ts";
+import { adapterOf } from "./unchanged.ts";
 
 const tokens = (count: number) => `${BigInt(count) * ether}`;
 const account = `/api/tokenomics/balance?address=${developer}`;
@@ -163,24 +164,44 @@ export const fogCompute: readonly Row[] = [
     expect(stats.resourceUtilization.cpu).toBeGreaterThan(0);
     expect(stats.optimizationScore).toBeCloseTo((100 * (stats.attempts - 1)) / stats.attempts);
   }),
-  row("F15", "jobs are submitted, changed by their status, and cancelled", async () => {
-    const post = () => newJob(newKey(), {}, "POST /api/scheduler/jobs");
-    const [path, other] = [
-      `/api/scheduler/jobs/${await post()}`,
-      `/api/scheduler/jobs/${await post()}`,
-    ];
-    for (const [body, expected] of [
-      [{ priority: 7 }, { priority: 7 }],
-      [{ status: "paused" }, { status: "paused" }],
-      [{ status: "pending" }, { status: "open" }],
-      [{ status: "cancelled" }, { status: "cancelled" }],
-    ] as const) {
-      await say(creator.key, `PATCH ${path}`, body);
-      expect(await read(path)).toMatchObject(expected);
-    }
-    await say(creator.key, `DELETE ${other}`);
-    expect(await read(other)).toMatchObject({ status: "cancelled" });
-  }),
+  row(
+    "F15",
+    "jobs are submitted, changed by their status, and cancelled",
+    async () => {
+      const post = () => newJob(newKey(), {}, "POST /api/scheduler/jobs");
+      const [path, other] = [
+        `/api/scheduler/jobs/${await post()}`,
+        `/api/scheduler/jobs/${await post()}`,
+      ];
+      for (const [body, expected] of [
+        [{ priority: 7 }, { priority: 7 }],
+        [{ status: "paused" }, { status: "paused" }],
+        [{ status: "pending" }, { status: "open" }],
+        [{ status: "cancelled" }, { status: "cancelled" }],
+      ] as const) {
+        await say(creator.key, `PATCH ${path}`, body);
+        expect(await read(path)).toMatchObject(expected);
+      }
+      await say(creator.key, `DELETE ${other}`);
+      expect(await read(other)).toMatchObject({ status: "cancelled" });
+    },
+    async () => {
+      const [client, jobs] = [await adapterOf("creator"), "/api/scheduler/jobs"];
+      const wanted = { name: "sums", sla_tier: "platinum", cpu_required: 64, memory_required: 8 };
+      const { jobId, ...posted } = await client.call(`POST ${jobs}`, wanted);
+      expect(posted).toMatchObject({ success: true, status: "pending", ignored: ["name"] });
+      expect((await client.call(`GET ${jobs}?status=pending`)).jobs).toEqual(having({ id: jobId }));
+      await client.call(`PATCH ${jobs}/${jobId}`, { status: "paused" });
+      const requirements = { cpu: 64, memoryMb: 8_192 };
+      expect(await read(`${jobs}/${jobId}`)).toMatchObject({
+        status: "paused",
+        tier: "fast",
+        requirements,
+      });
+      await client.call(`DELETE ${jobs}/${jobId}`);
+      expect(await read(`${jobs}/${jobId}`)).toMatchObject({ status: "cancelled" });
+    },
+  ),
   row("F16", "compute nodes have their load and trust", async () => {
     const worker = await newWorker();
     const id = await newJob(worker);
@@ -217,6 +238,23 @@ export const fogCompute: readonly Row[] = [
   row(
     "F19",
     "a device works only while its owner does not need it",
+    async () => {
+      const [phone, devices] = [await adapterOf("device"), "/api/idle-compute/devices"];
+      const path = `${devices}/${phone.address}`;
+      const itself = { device_id: "p1", device_type: "android", cpu_cores: 8, memory_mb: 2_048 };
+      await phone.call(`POST ${devices}`, { ...itself, battery_percent: 80, is_charging: true });
+      expect(await read(path)).toMatchObject({ free: true, capabilities: { cpu: 8 } });
+      await phone.call(`POST ${devices}/p1/heartbeat?battery=79&is_charging=false`);
+      expect([await read(path), await phone.call(`GET ${devices}/p1`)]).toMatchObject([
+        { free: false },
+        { free: false },
+      ]);
+      expect(await phone.ask(`POST ${devices}`, { device_id: "p2" })).toMatchObject({
+        status: 409,
+      });
+      await phone.call(`DELETE ${devices}/p1`);
+      await shows(path, { status: 404 });
+    },
     elsewhere(
       "test/scripts/commands/work/device/policy.test.ts",
       "it is free only after a calm minute",
@@ -308,6 +346,12 @@ export const fogCompute: readonly Row[] = [
   row(
     "F31",
     "a control panel shows it all",
+    async () => {
+      const { answer } = await ask("GET /", undefined, { headers: { accept: "text/html" } });
+      const files = [...answer.matchAll(/"(console\/[\w.]+)"/g)].map(([, file]) => `/${file}`);
+      expect(files).toContain("/console/app.js");
+      for (const file of files) expect(await read(file)).not.toBe("");
+    },
     elsewhere("test/cluster/console.test.ts", "a job is followed from its funding"),
   ),
   row(

@@ -12,6 +12,7 @@ import {
   ask,
   atEach,
   call,
+  chain,
   having,
   here,
   type Json,
@@ -32,6 +33,7 @@ import {
 import {
   cid,
   creator,
+  diagnoses,
   doneJob,
   ether,
   mirrored,
@@ -39,9 +41,11 @@ import {
   newWorker,
   paidJob,
   registerOnChain,
+  requireDatabase,
   silentWorker,
   upload,
 } from "./stories.ts";
+import { adapterOf, unchangedWorker } from "./unchanged.ts";
 
 /** The cluster writes nothing there before its wallet has coins. */
 const openBook = once(async () => {
@@ -149,28 +153,46 @@ export const lamda: readonly Row[] = [
     expect(await query("jobs", { ...wanted, renter: address })).toEqual([]);
     expect(await pluck("/api/jobs", "id")).toContain(id);
   }),
-  row("L16", "PUT status moves a job, for those who may", async () => {
-    const worker = await newWorker();
-    const id = await newJob(worker);
-    const route = `PUT /api/jobs/${id}/status`;
-    const { fence } = await say(worker.key, route, { status: "preparing" });
-    const refusalOf = async (body: object) =>
-      (await ask(route, signed(worker.key, route, body))).status;
-    expect(await refusalOf({ status: "paused" })).toBe(403);
-    expect(await refusalOf({ status: "running", fence: fence + 1 })).toBe(409);
-    expect(await refusalOf({ status: "flying" })).toBe(409);
-    expect(await call(route, { status: "expired" })).toMatchObject({ status: "preparing" });
-    for (const [{ key }, body, status] of [
-      [worker, { status: "running", fence }, "running"],
-      [creator, { status: "paused" }, "paused"],
-      [creator, { status: "running" }, "running"],
-      [worker, { status: "completed", fence, result: [cid], exit_code: 0 }, "submitted"],
-      [creator, { status: "confirmed", quality: 80 }, "confirmed"],
-    ] as const) {
-      await say(key, route, body);
-      expect(await read(`/api/jobs/${id}`)).toMatchObject({ status });
-    }
-  }),
+  row(
+    "L16",
+    "PUT status moves a job, for those who may",
+    async () => {
+      const worker = await newWorker();
+      const id = await newJob(worker);
+      const route = `PUT /api/jobs/${id}/status`;
+      const { fence } = await say(worker.key, route, { status: "preparing" });
+      const refusalOf = async (body: object) =>
+        (await ask(route, signed(worker.key, route, body))).status;
+      expect(await refusalOf({ status: "paused" })).toBe(403);
+      expect(await refusalOf({ status: "running", fence: fence + 1 })).toBe(409);
+      expect(await refusalOf({ status: "flying" })).toBe(409);
+      expect(await call(route, { status: "expired" })).toMatchObject({ status: "preparing" });
+      for (const [{ key }, body, status] of [
+        [worker, { status: "running", fence }, "running"],
+        [creator, { status: "paused" }, "paused"],
+        [creator, { status: "running" }, "running"],
+        [worker, { status: "completed", fence, result: [cid], exit_code: 0 }, "submitted"],
+        [creator, { status: "confirmed", quality: 80 }, "confirmed"],
+      ] as const) {
+        await say(key, route, body);
+        expect(await read(`/api/jobs/${id}`)).toMatchObject({ status });
+      }
+    },
+    async () => {
+      const [owner, provider] = [await adapterOf("creator"), await unchangedWorker()];
+      const { id } = await owner.call("POST /api/v1/jobs", { asset_cid: cid });
+      for (const [client, body, status] of [
+        [provider, { status: "running" }, "running"],
+        [owner, { status: "paused" }, "paused"],
+        [owner, { status: "running" }, "running"],
+        [provider, { status: "completed", result_cid: cid }, "submitted"],
+        [owner, { status: "confirmed", quality_score: 80 }, "confirmed"],
+      ] as const) {
+        await client.call(`PUT /api/jobs/${id}/status`, body);
+        expect(await read(`/api/jobs/${id}`)).toMatchObject({ status });
+      }
+    },
+  ),
   row("L17", "/api/reputation has the score, and the count of completed jobs", async () => {
     const { address } = await doneJob();
     const { reputation } = await read(`/api/reputation/${address}`);
@@ -194,10 +216,16 @@ export const lamda: readonly Row[] = [
       "confirmed",
     ]);
   }),
-  row("L19", "logs name their part, and transactions are counted by outcome", async () => {
+  row("L19", "logs name their part, and transactions are listed and counted", async () => {
     expect(logOf(await leader())).toMatch(/^\{.*"part":"\w+"/m);
     const metrics = (await atEach("/metrics")).join("\n");
     expect(metrics).toMatch(/^dstack_cluster_chain_transactions_total\{.*outcome=.*\} [1-9]/m);
+    const { hash } = (await read("/transactions")).find(({ outcome }: Json) => outcome === "mined");
+    const { wallet: from } = (await read("/status")).node;
+    expect(await chain().call("eth_getTransactionReceipt", [hash])).toMatchObject({
+      from,
+      status: "0x1",
+    });
   }),
   row(
     "L20",
@@ -230,6 +258,10 @@ export const lamda: readonly Row[] = [
   row(
     "L22",
     "the doctor examines chain and database",
+    async () => {
+      const checks = ["contract", "database"].map((check) => ({ check, result: "well" }));
+      expect(await diagnoses(requireDatabase().url)).toEqual(having(...checks));
+    },
     elsewhere(
       "test/scripts/commands/doctor/database.test.ts",
       "a database is ill if members could not write",

@@ -3,12 +3,13 @@ import { once as emitted } from "node:events";
 import * as AbiFunction from "ox/AbiFunction";
 import * as Hash from "ox/Hash";
 import * as Hex from "ox/Hex";
-import { expect, onTestFinished, TestRunner } from "vitest";
+import { expect, onTestFinished, TestRunner, vi } from "vitest";
 import { WebSocket } from "ws";
 import { deploymentBookAbi } from "../../../node/src/chain/abi/deploymentBook.abi.ts";
 import { jobBookAbi } from "../../../node/src/chain/abi/jobBook.abi.ts";
 import { addressOf } from "../../../node/src/services/signed.ts";
 import { sortedJson } from "../../../node/src/services/typedCall.ts";
+import { main as doctor } from "../../../scripts/commands/doctor/main.ts";
 import { accountOf, endow } from "../../../scripts/commands/job/account.ts";
 import { fund } from "../../../scripts/commands/job/book.ts";
 import { finish } from "../../../scripts/commands/job/finish.ts";
@@ -166,13 +167,19 @@ export function order(name: "deploy" | "setReplicas" | "remove", ...args: unknow
 }
 
 /** @returns the messages, which grow until the test ends */
-export async function listen(path: string): Promise<readonly Json[]> {
-  const socket = new WebSocket(urlOf(there).replace("http", "ws") + path);
+export async function listen(path: string, url = urlOf(there)): Promise<readonly Json[]> {
+  const socket = new WebSocket(url.replace("http", "ws") + path);
   onTestFinished(() => socket.terminate());
   const messages: Json[] = [];
   socket.on("message", (data) => messages.push(JSON.parse(String(data))));
   await emitted(socket, "open");
   return messages;
+}
+
+/** What `doctor` finds of the cluster, with this DATABASE_URL. */
+export async function diagnoses(databaseUrl = "") {
+  vi.stubEnv("DATABASE_URL", databaseUrl);
+  return (await doctor(["--data-dir", cluster.layout.dataDir]).finally(vi.unstubAllEnvs)).document;
 }
 
 export function requireDatabase() {

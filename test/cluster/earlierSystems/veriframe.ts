@@ -41,6 +41,7 @@ import {
   paidJob,
   requireDatabase,
 } from "./stories.ts";
+import { adapterOf, renderedJob, unchangedWorker } from "./unchanged.ts";
 
 const [workers, jobs, events] = ["/api/v1/workers", "/api/v1/jobs", "/api/v1/events"];
 
@@ -117,20 +118,39 @@ export const veriframe: readonly Row[] = [
     const { address, id } = await doneJob();
     expect(await read(`${workers}/${address}`)).toMatchObject({ address, verified: true });
     expect(await pluck(`${workers}/${address}/jobs`, "id")).toContain(id);
+    expect(await pluck(`${workers}/${address}/jobs?status=completed`, "id")).toEqual([id]);
   }),
-  row("V10", "a worker registers with its own names of fields, and as the guide says", async () => {
-    const { address } = await newWorker({ memory_mb: 777 });
-    expect(await read(`${workers}/${address}`)).toMatchObject({
-      capabilities: { memoryMb: 777 },
-    });
-    const printed = await runExample(
-      "docs/jobs.md",
-      readRecord(cluster.layout.record)?.basePort ?? 0,
-    );
-    expect(printed).toMatch(/^200 \{.*address: '0x/s);
-  }),
+  row(
+    "V10",
+    "a worker registers with its own names of fields, and as the guide says",
+    async () => {
+      const { address } = await newWorker({ memory_mb: 777 });
+      expect(await read(`${workers}/${address}`)).toMatchObject({
+        capabilities: { memoryMb: 777 },
+      });
+      const printed = await runExample(
+        "docs/jobs.md",
+        readRecord(cluster.layout.record)?.basePort ?? 0,
+      );
+      expect(printed).toMatch(/^200 \{.*address: '0x/s);
+    },
+    async () => {
+      const { address, ask, call } = await unchangedWorker();
+      expect(await read(`${workers}/${address}`)).toMatchObject({
+        capabilities: { cpu: 8, memoryMb: 16_384, gpuModel: "RTX 3080" },
+        contact: "bob@example.org",
+      });
+      expect(await call(`GET ${workers}/`)).toEqual(having({ id: address, jobs_failed: 0 }));
+      expect(await ask(`POST ${workers}/register`, { address: creator.address })).toMatchObject({
+        status: 403,
+      });
+    },
+  ),
   row("V11", "the changes of a reputation sum up to it", async () => {
     const path = `${workers}/${(await doneJob()).address}`;
+    expect(await pluck(`${path}/reputation-history?skip=1&limit=1`, "reason")).toEqual([
+      "verified",
+    ]);
     const deltas = await pluck(`${path}/reputation-history`, "delta");
     expect(await read(path)).toMatchObject({
       reputation: deltas.reduce((sum, one) => sum + one),
@@ -153,6 +173,9 @@ export const veriframe: readonly Row[] = [
       expect(await found(`status=completed&creator=${creator.address}&worker=${address}`)).toEqual([
         id,
       ]);
+      const theirs = `creator_address=${creator.address}&worker_address=${address}`;
+      expect(await found(`${theirs}&min_reputation_required=123`)).toEqual([id]);
+      expect(await ask(`GET ${jobs}?${theirs}&worker=${address}`)).toMatchObject({ status: 400 });
       expect(await found("min_reward=1")).toEqual([paid.id]);
       expect([await found("min_reputation=123"), await found("min_reputation=124")]).toEqual([
         [id],
@@ -165,39 +188,94 @@ export const veriframe: readonly Row[] = [
     const fits = await newJob(worker);
     const tooLarge = await newJob(worker, { requirements: { cpu: 64, memory_mb: 64 } });
     expect(await pluck(`${jobs}/available?worker=${worker.address}`, "id")).toEqual([fits]);
+    expect(await read(`${jobs}/available?worker_address=${worker.address}&skip=1`)).toEqual([]);
     expect(await pluck(`${jobs}/available`, "id")).toContain(tooLarge);
   }),
   row("V15", "one job is shown, and all are counted", async () => {
     const { id } = await doneJob();
     expect(await read(`${jobs}/${id}`)).toMatchObject({ id, status: "confirmed" });
+    expect(await pluck(`${jobs}/${id}/events?skip=1&limit=1`, "to")).toEqual(["assigned"]);
     expect(await read(`${jobs}/stats/overview`)).toMatchObject({
       jobs: (await read(jobs)).length,
     });
   }),
-  row("V16", "a job is created with its own names of fields", async () => {
-    const id = await newJob(newKey(), { review_seconds: 77, min_reputation: 7 });
-    expect(await read(`${jobs}/${id}`)).toMatchObject({ reviewSeconds: 77, minReputation: 7 });
-  }),
-  row("V17", "only its creator assigns a job", async () => {
-    const worker = await newWorker();
-    const id = await newJob(worker);
-    const [route, body] = [`POST ${jobs}/${id}/assign`, { worker: worker.address }];
-    expect(await ask(route, signed(worker.key, route, body))).toMatchObject({ status: 403 });
-    await say(creator.key, route, body);
-    expect(await read(`${jobs}/${id}`)).toMatchObject({ status: "assigned", ...body });
-  }),
-  row("V18", "its worker completes a job with a result", async () => {
-    const worker = await newWorker();
-    const id = await newJob(worker);
-    await complete(worker, id);
-    expect(await read(`${jobs}/${id}`)).toMatchObject({ status: "submitted", result: [cid] });
-  }),
+  row(
+    "V16",
+    "a job is created with its own names of fields",
+    async () => {
+      const id = await newJob(newKey(), { review_seconds: 77, min_reputation: 7 });
+      expect(await read(`${jobs}/${id}`)).toMatchObject({ reviewSeconds: 77, minReputation: 7 });
+    },
+    late(async () => {
+      const [{ id, wanted, reward }, { ask }] = [await renderedJob(), await adapterOf("creator")];
+      expect(await read(`${jobs}/${id}`)).toMatchObject({
+        inputs: [cid],
+        reward: `${reward}`,
+        deadline: description.deadline,
+        minReputation: 400,
+        requirements: { gpuModel: "RTX 3080" },
+      });
+      for (const [more, code] of [
+        [{}, "job.exists"],
+        [{ chain_job_id: 2, reward_amount: `${ether}` }, "budget.spent"],
+        [{ chain_job_id: 2, reward_amount: 1 }, "funding.refused"],
+        [{ chain_job_id: 2, required_capabilities: '{"quantum": true}' }, "request.invalid"],
+      ] as const) {
+        const { answer } = await ask(`POST ${jobs}`, {
+          ...wanted,
+          reward_amount: `${reward}`,
+          ...more,
+        });
+        expect(answer).toMatchObject({ code });
+      }
+    }),
+  ),
+  row(
+    "V17",
+    "only its creator assigns a job",
+    async () => {
+      const worker = await newWorker();
+      const id = await newJob(worker);
+      const [route, body] = [`POST ${jobs}/${id}/assign`, { worker: worker.address }];
+      expect(await ask(route, signed(worker.key, route, body))).toMatchObject({ status: 403 });
+      await say(creator.key, route, body);
+      expect(await read(`${jobs}/${id}`)).toMatchObject({ status: "assigned", ...body });
+    },
+    late(async () => {
+      const [{ assigned }, { address }] = [await renderedJob(), await unchangedWorker()];
+      expect(assigned.answer).toMatchObject({ status: "assigned", worker_address: address });
+      expect(assigned.there).toMatchObject({ status: "running", worker: address });
+    }),
+  ),
+  row(
+    "V18",
+    "its worker completes a job with a result",
+    async () => {
+      const worker = await newWorker();
+      const id = await newJob(worker);
+      await complete(worker, id);
+      expect(await read(`${jobs}/${id}`)).toMatchObject({ status: "submitted", result: [cid] });
+    },
+    late(async () => {
+      const { id, completed } = await renderedJob();
+      expect(completed.answer).toMatchObject({ status: "completed", full_result_cid: cid });
+      // Only the creator's score counts.
+      expect(completed.there).toMatchObject({ status: "submitted", quality: null });
+      // It settles once more before it ends.
+      await (await unchangedWorker()).close();
+      const paid = { status: "confirmed", quality: 90, chain: { closedIn: expect.any(String) } };
+      await shows(`${jobs}/${id}`, paid);
+    }),
+  ),
   row("V19", "events are found by block and transaction, and counted", async () => {
     const { block, transaction, nth } = await funding();
     for (const path of [`blocks/${block}`, `transactions/${transaction}`]) {
       expect(await read(`${events}/${path}?source=jobbook`)).toMatchObject([{ nth }]);
     }
-    await shows(`${events}/unprocessed`, []);
+    const theirs = `${events}?event_name=JobCreated&contract_address=${jobBook()}`;
+    expect(await read(`${theirs}&from_block=${block}&to_block=${block}`)).toMatchObject([{ nth }]);
+    expect(await read(`${theirs}&to_block=${block - 1}`)).toEqual([]);
+    await shows(`${events}/unprocessed?skip=0&limit=50&event_name=JobCreated`, []);
     expect((await read(`${events}/summary/stats`)).sources.jobbook.total).toBeGreaterThanOrEqual(
       nth,
     );

@@ -1,0 +1,132 @@
+/** Reads what clients of earlier systems send. */
+import { z } from "zod";
+import { RefusedError } from "../../../node/client/errors.ts";
+import { vramInMb } from "../../../node/src/services/aliasAnswers.ts";
+
+export type Fields = Readonly<Record<string, unknown>>;
+
+/** @param detail what was wrong, and what was expected */
+export function refuse(status: number, code: string, detail: string): never {
+  const outcome = "definite";
+  const problem = { status, code, title: code, outcome, detail } as const;
+  throw new RefusedError(problem, { outcome, idempotencyKey: null });
+}
+
+/** @throws RefusedError request.invalid */
+export function read<Schema extends z.ZodType>(schema: Schema, given: unknown): z.output<Schema> {
+  const { data, error } = schema.safeParse(given);
+  if (error === undefined) return data;
+  const problems = error.issues.map(
+    ({ path, message }) => `${path.join(".") || "body"}: ${message}`,
+  );
+  return refuse(400, "request.invalid", problems.join("; "));
+}
+
+const text = z.string().optional();
+const amount = z.number().positive().optional();
+/** In wei. Larger numbers than JavaScript's arrive here as their digits. */
+const reward = z
+  .union([z.int().min(0), z.string().regex(/^\d{1,78}$/)], "expected a whole number of wei")
+  .transform(BigInt)
+  .optional();
+/** Python writes times in UTC without a zone. */
+const seconds = z.union(
+  [
+    z.int(),
+    z.iso
+      .datetime({ offset: true, local: true })
+      .transform((time) => Date.parse(/(Z|[+-]\d\d:\d\d)$/.test(time) ? time : `${time}Z`))
+      .transform((ms) => Math.floor(ms / 1_000)),
+  ],
+  "expected a time such as 2030-01-31T12:00:00Z, or seconds since the Unix epoch",
+);
+
+/** VeriFrame's clients send objects as JSON text. */
+function inText<Schema extends z.ZodType>(schema: Schema) {
+  return z.preprocess((given) => {
+    try {
+      return typeof given === "string" ? JSON.parse(given || "{}") : given;
+    } catch {
+      return given;
+    }
+  }, schema.optional());
+}
+
+const hardware = z.object({
+  cpu: amount,
+  cpu_cores: amount,
+  memory_mb: amount,
+  memory_gb: amount,
+  ram_gb: amount,
+  gpu_model: text,
+  vram_mb: amount,
+  vram_gb: amount,
+  gpu: z.union([z.boolean(), z.string()]).optional(),
+});
+
+/** Without figures, a job needs and a worker has one core and 512 MB. */
+export function hardwareOf(given: z.output<typeof hardware>) {
+  const inMb = (gb: number | undefined) => gb && Math.ceil(gb * 1_024);
+  return {
+    cpu: given.cpu ?? given.cpu_cores ?? 1,
+    memoryMb: given.memory_mb ?? inMb(given.memory_gb ?? given.ram_gb) ?? 512,
+    gpuModel: given.gpu_model ?? (typeof given.gpu === "string" ? given.gpu : null),
+    vramMb: given.vram_mb ?? inMb(given.vram_gb) ?? (given.gpu || given.gpu_model ? 1 : 0),
+  };
+}
+
+export const worker = z.object({
+  address: text,
+  capabilities: inText(hardware),
+  hardware_specs: inText(hardware),
+  contact_info: text,
+});
+
+const power = {
+  /** A device is free for jobs while it is charging. */
+  is_charging: z.union([z.boolean(), z.stringbool()]).default(true),
+};
+export const device = hardware.extend({ device_id: z.string().min(1), ...power });
+export const deviceBeat = z.object(power);
+
+const tiers = { platinum: "fast", gold: "standard", silver: "standard", bronze: "batch" } as const;
+
+export const job = z.object({
+  chain_job_id: z.int().optional(),
+  creator_address: text,
+  asset_cid: text,
+  asset_cid_part1: text,
+  asset_cid_part2: text,
+  reward,
+  reward_amount: reward,
+  deadline: seconds.optional(),
+  min_reputation: z.int().optional(),
+  // Strict, because a worker without what the job needs would be paid for it.
+  required_capabilities: inText(hardware.strict()),
+  requirements: inText(hardware.strict()),
+  sla_tier: z
+    .enum(["platinum", "gold", "silver", "bronze"])
+    .transform((name) => tiers[name])
+    .optional(),
+  cpu_required: amount,
+  /** In GB below 512, else in MB. */
+  memory_required: amount.transform((given) => vramInMb(given) as number | undefined),
+  gpu_required: z.number().min(0).optional(),
+});
+
+export const change = z.object({
+  status: text,
+  worker_address: text,
+  result_cid: text,
+  result_cid_part1: text,
+  result_cid_part2: text,
+  quality_score: z.number().min(0).max(100).optional(),
+  error: text,
+});
+export type Change = z.output<typeof change>;
+
+/** StarkNet's words are too short for a CID, so it may come in two parts. */
+export function cidsOf(whole?: string, first = "", second = ""): readonly string[] {
+  const cid = whole ?? first + second;
+  return cid === "" ? [] : [cid];
+}

@@ -1,0 +1,45 @@
+/** `adapter`: serves an unchanged client of an earlier system, with its owner's key. */
+import { exitCodes, type Result } from "../../lib/command.ts";
+import { stopRequested } from "../../lib/stopRequested.ts";
+import { say } from "../../lib/terminal.ts";
+import { host } from "../../testbed/cluster/ports.ts";
+import { listen } from "../connect/tunnel.ts";
+import { localMembers, openJobs } from "../job/open.ts";
+import { settleEarnings } from "../work/earnings.ts";
+import { withBudget } from "./budget.ts";
+import { type AdapterOptions, command } from "./cli.ts";
+import { keepLeases } from "./leases.ts";
+import { createServer } from "./server.ts";
+import { writesOf } from "./writes.ts";
+
+export async function main(args: readonly string[]): Promise<Result> {
+  const options = command().parse(args, { from: "user" }).opts<AdapterOptions>();
+  const { close, ...document } = await openAdapter(options, say);
+  const text = `${document.url} signs as ${document.address}, until Ctrl-C.`;
+  return { exitCode: exitCodes.done, document, text, rest: stopRequested().then(close) };
+}
+
+export async function openAdapter(options: AdapterOptions, say: (sentence: string) => void) {
+  const opened = await openJobs(options);
+  const parts = { ...opened, account: withBudget(opened.account, options.budget ?? 0n) };
+  const ending = new AbortController();
+  const leases = keepLeases(parts.market, say, ending.signal);
+  const server = createServer({
+    ...options,
+    members: options.cluster ?? localMembers(options.dataDir),
+    address: parts.market.address,
+    writes: writesOf({ parts, program: options, leases, say }),
+    onPoll: leases.showPresence,
+    ending: ending.signal,
+  });
+  await listen(server, options.port);
+  const settling = settleEarnings({ ...parts, say }, ending.signal);
+  return {
+    url: `http://${host}:${options.port}`,
+    address: parts.market.address,
+    async close(): Promise<void> {
+      ending.abort();
+      await settling;
+    },
+  };
+}

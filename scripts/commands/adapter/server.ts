@@ -1,0 +1,221 @@
+/**
+ * The adapter's HTTP server: it carries out the earlier systems' writes, and passes reads on to a member.
+ *
+ * Safety assumes: whoever reaches the loopback of this machine may use the key, except for web pages.
+ */
+import type { IncomingMessage, Server } from "node:http";
+import type { Duplex } from "node:stream";
+import { createAdaptorServer } from "@hono/node-server";
+import { type Context, Hono } from "hono";
+import { cors } from "hono/cors";
+import { WebSocket, WebSocketServer } from "ws";
+import { CallError, RefusedError } from "../../../node/client/errors.ts";
+import { readBody } from "../../../node/src/http/message/body.ts";
+import { JsonError, parseSteps } from "../../../node/src/http/message/parse.ts";
+import { answerProblem, RequestError } from "../../../node/src/http/message/problem.ts";
+import { inBothCases } from "../../../node/src/http/routes/snakeCaseAnswers.ts";
+import { finish } from "../../../node/src/store/steps.ts";
+import { UsageError } from "../../lib/command.ts";
+import { reasonOf } from "../../lib/failure.ts";
+import { earlierAnswer, isEarlierPath } from "./answers.ts";
+import type { Program } from "./cli.ts";
+import { type Fields, refuse } from "./fields.ts";
+import type { Write } from "./writes.ts";
+
+export type ServerOptions = Program & {
+  readonly members: readonly string[];
+  readonly token?: string;
+  /** Origins whose pages may use it. */
+  readonly origin: readonly string[];
+  /** The key's. */
+  readonly address: string;
+  readonly writes: Readonly<Record<string, Write>>;
+  /** The key's worker asks for jobs. */
+  readonly onPoll: () => Promise<void>;
+  readonly ending: AbortSignal;
+};
+
+const bodyBytesMax = 65_536;
+const answerMsMax = 10_000;
+const unsentBytesMax = 1_048_576;
+
+export function createServer(options: ServerOptions): Server {
+  const app = new Hono({ strict: false });
+  app.use((context, next) => {
+    const refusal = refusalOf(options, (name) => context.req.header(name));
+    return refusal === null ? next() : refuse(403, "request.origin", refusal);
+  });
+  app.use(cors({ origin: [...options.origin], credentials: true }));
+  for (const [route, write] of Object.entries(options.writes)) {
+    const [method = "", path = ""] = route.split(" ");
+    app.on(method, path, async ({ req }) => {
+      const given = { ...req.query(), ...fieldsIn(await readBody(req.raw, bodyBytesMax)) };
+      return Response.json(earlierAnswer(req.path, await write(given, req.param("id") ?? "")));
+    });
+  }
+  app.get("/api/v1/jobs/available", (context) => available(options, context));
+  app.get("/api/idle-compute/devices/:id", (context) => {
+    const id = context.req.param("id");
+    const address = /^0x[0-9a-f]{40}$/i.test(id) ? id : options.address;
+    return passOn(options, context, { path: `/api/idle-compute/devices/${address}` });
+  });
+  // Events have no time, so the statistics cover all of them, whatever `hours` asks for.
+  app.get("/api/v1/events/summary/stats", (context) => passOn(options, context, { search: "" }));
+  app.get("*", (context) => passOn(options, context));
+  // These change nothing.
+  app.post("/api/:what{nodes|jobs}/query", (context) => passOn(options, context));
+  app.notFound(({ req }) => {
+    const expected = `expected a member for it, or one of ${Object.keys(options.writes).join(", ")}`;
+    return refuse(
+      404,
+      "call.unknown",
+      `the adapter does not sign ${req.method} ${req.path}: ${expected}`,
+    );
+  });
+  app.onError(problemOf);
+  const server = createAdaptorServer({ fetch: app.fetch, overrideGlobalObjects: false }) as Server;
+  const sockets = new WebSocketServer({ noServer: true, maxPayload: 1_024 });
+  // Open WebSockets would keep the process from ending.
+  options.ending.addEventListener("abort", () => {
+    server.close().closeAllConnections();
+    for (const client of sockets.clients) client.terminate();
+  });
+  return server.on("upgrade", (...given) => relay(options, sockets, ...given));
+}
+
+/**
+ * Browsers name a page's site in `Origin`, or else say in `Sec-Fetch-Site` that a page asks. Another `Host` means that
+ * somebody has pointed a name at this machine (DNS rebinding).
+ *
+ * @returns null if the request is admitted
+ */
+function refusalOf(
+  { origin: origins }: ServerOptions,
+  header: (name: string) => string | undefined,
+): string | null {
+  if (!/^(localhost|127\.0\.0\.1)(:\d+)?$/i.test(header("host") ?? "")) {
+    return "Host: expected localhost or 127.0.0.1";
+  }
+  const [origin, site = "none"] = [header("origin"), header("sec-fetch-site")];
+  const isAdmitted = origin === undefined ? site === "none" : origins.includes(origin);
+  return isAdmitted ? null : "a web page asks: expected one of the adapter's --origin";
+}
+
+/** Whole numbers that JavaScript would round stay text, as rewards in wei need. */
+function fieldsIn(body: string): Fields {
+  const numberOf = (digits: string) =>
+    /^\d+$/.test(digits) && !Number.isSafeInteger(Number(digits)) ? digits : Number(digits);
+  const given = finish(parseSteps(body || "{}", numberOf));
+  if (typeof given === "object" && given !== null && !Array.isArray(given)) return given as Fields;
+  return refuse(400, "request.invalid", "the body: expected a JSON object");
+}
+
+/** Those clients read `detail`, and only in `application/json`. */
+function problemOf(error: Error): Response {
+  if (error instanceof RequestError) {
+    const { status, body } = answerProblem(error);
+    return Response.json(JSON.parse(body), { status });
+  }
+  const isInvalid = error instanceof UsageError || error instanceof JsonError;
+  const outcome = error instanceof CallError ? error.outcome : "indefinite";
+  const own = isInvalid
+    ? { status: 400, code: "request.invalid", outcome: "definite" }
+    : { status: 502, code: "adapter.failed", outcome };
+  const problem = {
+    detail: error.message,
+    ...(error instanceof RefusedError ? error.problem : own),
+  };
+  return Response.json(problem, { status: problem.status });
+}
+
+/** The client's worker runs one program, whatever a job names. So it sees only the jobs of that program. */
+async function available(options: ServerOptions, context: Context): Promise<Response> {
+  const worker = context.req.query("worker_address") ?? context.req.query("worker");
+  if (worker?.toLowerCase() === options.address) await options.onPoll();
+  const program = options.image ?? options.module;
+  const isWanted = ({ image, module }: Program) =>
+    program === undefined || program === (image ?? module);
+  return await passOn(options, context, { isWanted });
+}
+
+type Instead = {
+  readonly path?: string;
+  readonly search?: string;
+  /** Filters a list of jobs. */
+  readonly isWanted?: (job: Program) => boolean;
+};
+
+async function passOn(
+  { members, token }: ServerOptions,
+  { req }: Context,
+  instead: Instead = {},
+): Promise<Response> {
+  const sent = new URL(req.url);
+  const { path = sent.pathname, search = sent.search, isWanted } = instead;
+  const headers = {
+    accept: req.header("accept") ?? "*/*",
+    "content-type": "application/json",
+    ...(token !== undefined && { authorization: token }),
+  };
+  const asked =
+    req.method === "POST" ? { method: "POST", body: await readBody(req.raw, bodyBytesMax) } : {};
+  const failures: string[] = [];
+  for (const member of members) {
+    // Only the wait for the headers is limited: a stream or a file may take longer.
+    const late = new AbortController();
+    const timer = setTimeout(() => late.abort(new Error("no answer in time")), answerMsMax);
+    const url = new URL(member).origin + path + search;
+    const response = await fetch(url, { ...asked, headers, redirect: "error", signal: late.signal })
+      .catch((error: unknown) => void failures.push(`${member}: ${reasonOf(error)}`))
+      .finally(() => clearTimeout(timer));
+    if (response === undefined) continue;
+    const { status, ok } = response;
+    const type = response.headers.get("content-type") ?? "application/octet-stream";
+    if (!type.includes("json") || !isEarlierPath(req.path)) {
+      return new Response(response.body, { status, headers: { "content-type": type } });
+    }
+    const own: unknown = await response.json();
+    const wanted = isWanted && Array.isArray(own) ? own.filter(isWanted) : own;
+    return Response.json(ok ? earlierAnswer(req.path, wanted) : own, { status });
+  }
+  throw new Error(`no member answers: ${failures.join("; ")}`);
+}
+
+let turn = 0;
+
+/** Passes a member's WebSocket on. A client that connects again gets the next member. */
+function relay(
+  options: ServerOptions,
+  sockets: WebSocketServer,
+  request: IncomingMessage,
+  socket: Duplex,
+  head: Buffer,
+): void {
+  const { members, token } = options;
+  const { url = "" } = request;
+  const end = (status: string) => socket.end(`HTTP/1.1 ${status}\r\nconnection: close\r\n\r\n`);
+  socket.on("error", () => socket.destroy());
+  const refusal = refusalOf(options, (name) => request.headers[name]?.toString());
+  if (refusal !== null || !/^\/[^#]*$/.test(url)) return void end("403 Forbidden");
+  turn += 1;
+  const { origin } = new URL(members[turn % members.length] ?? "");
+  const headers = token === undefined ? {} : { authorization: token };
+  const member = new WebSocket(origin + url, { headers, handshakeTimeout: answerMsMax });
+  socket.once("close", () => member.terminate());
+  const fail = () => end("502 Bad Gateway");
+  member.on("error", fail).once("open", () => {
+    member.off("error", fail).on("error", () => socket.destroy());
+    sockets.handleUpgrade(request, socket, head, (client) => {
+      client.on("error", () => client.terminate());
+      member.once("close", () => client.close());
+      member.on("message", (data) => {
+        try {
+          client.send(JSON.stringify(inBothCases(JSON.parse(String(data)))));
+          if (client.bufferedAmount > unsentBytesMax) client.terminate();
+        } catch {
+          client.terminate();
+        }
+      });
+    });
+  });
+}

@@ -1,0 +1,162 @@
+/** Who may use the adapter's key, how much it spends, and which claims it renews. */
+import { once } from "node:events";
+import { createServer as createHttpServer, request, type Server } from "node:http";
+import type { AddressInfo } from "node:net";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { WebSocket, WebSocketServer } from "ws";
+import { withBudget } from "../../../scripts/commands/adapter/budget.ts";
+import { refuse } from "../../../scripts/commands/adapter/fields.ts";
+import { keepLeases } from "../../../scripts/commands/adapter/leases.ts";
+import { createServer } from "../../../scripts/commands/adapter/server.ts";
+
+const frontend = "http://localhost:3000";
+
+async function portOf(server: Server): Promise<number> {
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  return (server.address() as AddressInfo).port;
+}
+
+async function serve() {
+  const [written, passedOn]: [unknown[], unknown[]] = [[], []];
+  const member = createHttpServer(({ url, headers }, response) => {
+    passedOn.push([url, headers.authorization]);
+    response.setHeader("content-type", "application/json").end('[{"image":"a"},{"image":"b"}]');
+  });
+  new WebSocketServer({ server: member }).on("connection", (client) => client.send('{"atMs":1}'));
+  const ending = new AbortController();
+  onTestFinished(() => {
+    ending.abort();
+    member.close().closeAllConnections();
+  });
+  const adapter = createServer({
+    members: [`http://127.0.0.1:${await portOf(member)}`],
+    token: "secret",
+    origin: [frontend],
+    address: "0xab",
+    image: "a",
+    writes: { "POST /api/v1/jobs": async (given) => ({ count: written.push(given) }) },
+    onPoll: async () => void written.push("poll"),
+    ending: ending.signal,
+  });
+  const port = await portOf(adapter);
+  async function ask(route: string, headers = {}, body = "") {
+    const [method, path] = route.split(" ");
+    const sent = request({ host: "127.0.0.1", port, method, path, headers }).end(body);
+    const [response] = await once(sent, "response");
+    const text = Buffer.concat(await response.toArray()).toString();
+    return { status: response.statusCode, headers: response.headers, text };
+  }
+  const open = (headers = {}) =>
+    new WebSocket(`ws://127.0.0.1:${port}/api/v1/jobs/live`, { headers });
+  return { ask, open, written, passedOn };
+}
+
+test.each([
+  { origin: "http://localhost:3001" },
+  { origin: "null" },
+  { "sec-fetch-site": "cross-site" },
+  { "sec-fetch-site": "same-origin" },
+  { host: "rebound.example:8000" },
+  { host: "localhost.rebound.example", origin: frontend },
+])("a request with %j reaches neither key nor token", async (headers) => {
+  const { ask, open, written, passedOn } = await serve();
+  for (const route of ["POST /api/v1/jobs", "GET /api/v1/jobs/available?worker=0xab"]) {
+    expect(await ask(route, headers)).toMatchObject({ status: 403 });
+  }
+  expect(String(await once(open(headers), "error"))).toContain("403");
+  expect([written, passedOn]).toEqual([[], []]);
+});
+
+test("programs and the named frontend write, and large rewards stay exact", async () => {
+  const { ask, written } = await serve();
+  const page = { origin: frontend, "sec-fetch-site": "same-site" };
+  const admitted = { headers: { "access-control-allow-origin": frontend } };
+  expect(await ask("OPTIONS /api/v1/jobs", page)).toMatchObject({ status: 204, ...admitted });
+  expect(await ask("POST /api/v1/jobs/", page, "{}")).toMatchObject({ status: 200, ...admitted });
+  await ask("POST /api/v1/jobs", {}, '{"reward": 1000000000000000001, "cpu": 0.5}');
+  expect(written).toEqual([{}, { reward: "1000000000000000001", cpu: 0.5 }]);
+});
+
+test.each([
+  ["POST /v3/kv/put", "{}", 404],
+  ["POST /api/v1/jobs", "[]", 400],
+  ["POST /api/v1/jobs", "{", 400],
+  ["POST /api/v1/jobs", " ".repeat(65_537), 413],
+])("%s is refused for another call or a bad body (%#)", async (route, body, status) => {
+  const { ask, written, passedOn } = await serve();
+  expect(await ask(route, {}, body)).toMatchObject({
+    status,
+    text: expect.stringContaining("detail"),
+  });
+  expect([written, passedOn]).toEqual([[], []]);
+});
+
+test("a worker that polls is present, and sees the jobs of its program", async () => {
+  const { ask, written, passedOn } = await serve();
+  const path = "/api/v1/jobs/available?worker_address=0xAB";
+  expect((await ask(`GET ${path}`)).text).toBe('[{"image":"a"}]');
+  expect([written, passedOn]).toEqual([["poll"], [[path, "secret"]]]);
+});
+
+test("a WebSocket's messages get names in snake_case", async () => {
+  const [message] = await once((await serve()).open(), "message");
+  expect(JSON.parse(String(message))).toEqual({ atMs: 1, at_ms: 1 });
+});
+
+test("rewards, gas and transactions with an unknown outcome use up the budget, also at once", async () => {
+  let balance = 1_000n;
+  const account = withBudget(
+    {
+      address: "0xab",
+      balance: async () => balance,
+      async send(purpose, { value = 0n }) {
+        if (purpose === "lose") throw new Error("not mined yet");
+        balance -= value + 5n;
+        return { logs: [] };
+      },
+    },
+    100n,
+  );
+  const send = (value: bigint, purpose = "fund") =>
+    account.send(purpose, { to: "0xcd", data: "0x", value }).then(
+      () => "sent",
+      (error) => error.code ?? error.message,
+    );
+  const outcomes = [
+    send(60n),
+    send(36n),
+    send(30n, "lose"),
+    send(6n),
+    send(5n),
+    send(1n),
+    send(0n),
+  ];
+  const over = "budget.spent";
+  expect(await Promise.all(outcomes)).toEqual([
+    "sent",
+    over,
+    "not mined yet",
+    over,
+    "sent",
+    over,
+    "sent",
+  ]);
+});
+
+test("a claim is renewed once in 10 s, also after an outage, until the cluster refuses", async () => {
+  vi.useFakeTimers();
+  onTestFinished(() => void vi.useRealTimers());
+  let beats = 0;
+  async function speak(route: string): Promise<never> {
+    if (route.includes("/jobs/")) beats += 1;
+    if (beats === 2) throw new Error("no member answers");
+    return beats === 4 ? refuse(409, "job.state", "it is over") : ({ wanted: "run" } as never);
+  }
+  const { renew } = keepLeases({ speak }, () => undefined, new AbortController().signal);
+  renew("c1", 7);
+  renew("c1", 7);
+  await vi.advanceTimersByTimeAsync(30_000);
+  expect(beats).toBe(3);
+  await vi.advanceTimersByTimeAsync(60_000);
+  expect([beats, vi.getTimerCount()]).toEqual([4, 0]);
+});
