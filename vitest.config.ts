@@ -2,6 +2,7 @@ import { globSync, readFileSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { defineConfig } from "vitest/config";
 import { BaseSequencer, type TestSpecification } from "vitest/node";
+import { compileCacheEnvironment } from "./scripts/lib/compileCache.ts";
 
 /** Of two cores Vitest would use one. */
 const maxWorkers = Math.max(2, availableParallelism() - 1);
@@ -25,6 +26,8 @@ const isolated = globSync(unitTests).filter((path) => {
 
 /** Node.js runs the sources itself, as it does in a node. Vite's rewriting would slow every call between modules. */
 const native = { experimental: { viteModuleRunner: false, nodeLoader: false } };
+/** Where each file has a process of its own, they share the compiled code, also with the programs that they start. */
+const cached = { ...native, env: compileCacheEnvironment };
 
 /** Each takes well over a minute, much of it waiting. If one began last, the other workers would idle meanwhile. */
 const longFiles =
@@ -69,17 +72,17 @@ export default defineConfig({
       }),
       // Between the others they would end the workers that those share.
       define("unit-isolated", isolated, 300_000, { sequence: { groupOrder: 1 } }),
-      // These two run beside the clusters, which have the processor first.
-      define("fuzz", ["test/fuzz/**/*.test.ts"], 600_000 * Number(fuzzRuns || 1), native),
+      // These two run beside containers and clusters, which have the processor first.
+      define("fuzz", ["test/fuzz/**/*.test.ts"], 600_000 * Number(fuzzRuns || 1), cached),
       define("simulation", ["test/simulation/**/*.test.ts"], 1_800_000, {
-        ...native,
+        ...cached,
         // As many as `apart.ts` lets run at a time: the others would only wait, and look slow.
         maxConcurrency: 2,
       }),
       // Four at once are no faster on two cores, and starve leaders until they are replaced.
-      define("cluster", ["test/cluster/**/*.test.ts"], 300_000, { maxWorkers: 2 }),
+      define("cluster", ["test/cluster/**/*.test.ts"], 300_000, { ...cached, maxWorkers: 2 }),
       // An engine has networks for a few clusters only.
-      define("containers", ["test/containers/**/*.test.ts"], 600_000, { maxWorkers: 3 }),
+      define("containers", ["test/containers/**/*.test.ts"], 600_000, { ...cached, maxWorkers: 3 }),
     ],
   },
 });

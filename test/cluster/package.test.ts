@@ -129,6 +129,7 @@ async function environmentWith(version: string): Promise<NodeJS.ProcessEnv> {
     ...process.env,
     PATH: [await nodeOf(version), ...outside].join(":"),
     XDG_CACHE_HOME: join(folder, "cache"),
+    NODE_COMPILE_CACHE: undefined,
   };
 }
 
@@ -142,6 +143,7 @@ function install(place: string, ...packages: readonly string[]): Promise<unknown
 
 /** @returns the folder with that version's program */
 async function nodeOf(version: string): Promise<string> {
+  if (version === process.versions.node) return dirname(process.execPath);
   const place = join(folder, `node-${version}`);
   const { platform, arch } = process;
   const source = `node${platform === "darwin" && arch === "arm64" ? "-bin" : ""}-${platform}-${arch}`;

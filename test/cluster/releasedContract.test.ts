@@ -2,18 +2,14 @@
  * A cluster keeps its contract when its nodes are updated. So nodes and commands of this version work with the released
  * one, for which members sign checkpoints and votes in another format.
  */
-import { expect, test, vi } from "vitest";
-import type { Configuration } from "../../scripts/testbed/chain/membershipCreation.ts";
+import { registerHooks } from "node:module";
+import { expect, test } from "vitest";
+import { created } from "./releasedCreation.ts";
 
-const { created } = vi.hoisted(() => ({ created: [] as string[] }));
-vi.mock("../../scripts/testbed/chain/membershipCreation.ts", async () => {
-  const { releasedCreation } = await import("../support/releasedMembership.ts");
-  return {
-    membershipCreation(configuration: Configuration) {
-      created.push("e48c7c7e");
-      return releasedCreation("e48c7c7e", configuration);
-    },
-  };
+const released = import.meta.resolve("./releasedCreation.ts");
+registerHooks({
+  resolve: (specifier, context, next) =>
+    next(specifier.endsWith("/membershipCreation.ts") ? released : specifier, context),
 });
 await import("./receipts.test.ts");
 
