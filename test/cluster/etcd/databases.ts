@@ -3,6 +3,7 @@ import { execFile, execFileSync, spawn } from "node:child_process";
 import { chownSync, mkdirSync, openSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
+import pg from "pg";
 import { becomes } from "../../../scripts/lib/wait.ts";
 import { findPostgres, type Postgres } from "../../support/postgres.ts";
 
@@ -29,6 +30,8 @@ export type Database = {
   start(): void;
   /** Ends Patroni and PostgreSQL at once, as if the machine failed. May be called again. */
   kill(): Promise<void>;
+  /** Uses connections that stay open: a process for each statement would keep a core busy. */
+  ask(sql: string): Promise<readonly unknown[]>;
   isPrimary(): Promise<boolean>;
   /** Whether it has everything committed and may take over, according to Patroni. */
   mayTakeOver(): Promise<boolean>;
@@ -64,12 +67,13 @@ export function createDatabases(
     if (user.uid !== undefined && user.gid !== undefined) chownSync(path, user.uid, user.gid);
   }
 
-  async function psql(ports: readonly number[], session: string, sql: string): Promise<string> {
+  async function query(sql: string): Promise<string> {
+    const ports = places.map(({ port }) => port);
     const hosts = ports.map(() => host).join(",");
     const target = `host=${hosts} port=${ports.join(",")} user=${superuser} dbname=postgres`;
     const { stdout } = await execute(
       join(binDir, "psql"),
-      ["-XAtqc", sql, `${target} connect_timeout=2 target_session_attrs=${session}`],
+      ["-XAtqc", sql, `${target} connect_timeout=2 target_session_attrs=read-write`],
       { timeout: answerMsMax },
     );
     return stdout.trim();
@@ -89,8 +93,10 @@ export function createDatabases(
     };
     // An aborted run does not run the tests' cleanup.
     process.once("exit", strike);
+    const ask = connectionsTo(place.port);
     return {
       name: place.name,
+      ask,
       start() {
         const log = openSync(logFile, "a");
         const { PATH } = process.env;
@@ -104,8 +110,8 @@ export function createDatabases(
         await becomes(() => postmasterIn(place.dir) === null, endMsMax);
       },
       isPrimary: () =>
-        psql([place.port], "any", "select pg_is_in_recovery()").then(
-          (answer) => answer === "f",
+        ask("select pg_is_in_recovery()").then(
+          ([isStandby]) => isStandby === false,
           () => false,
         ),
       mayTakeOver: () =>
@@ -116,8 +122,23 @@ export function createDatabases(
       log: () => readFileSync(logFile, "utf8"),
     };
   });
-  const ports = places.map(({ port }) => port);
-  return { all, query: (sql) => psql(ports, "read-write", sql) };
+  return { all, query };
+}
+
+/** @returns a function that gives the first column of a statement's rows */
+function connectionsTo(port: number): Database["ask"] {
+  const pool = new pg.Pool({
+    host,
+    port,
+    user: superuser,
+    database: "postgres",
+    connectionTimeoutMillis: 2_000,
+    query_timeout: answerMsMax,
+    allowExitOnIdle: true,
+  });
+  // Idle connections end with their database.
+  pool.on("error", () => undefined);
+  return async (text) => (await pool.query({ text, rowMode: "array" })).rows.map(([one]) => one);
 }
 
 function signal(pid: number, name: NodeJS.Signals): void {

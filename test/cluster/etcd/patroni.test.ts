@@ -102,17 +102,23 @@ async function untilReplicated({ all }: Databases): Promise<void> {
 }
 
 /** Writes one order after another, and constantly checks for a second primary. */
-function startLoad({ all, query }: Databases) {
+function startLoad({ all }: Databases) {
   const acknowledged: number[] = [];
   let twoPrimaries = 0;
   let isStopping = false;
 
   async function write(): Promise<void> {
+    let failures = 0;
     for (let number = 1; !isStopping; number += 1) {
-      await query(`insert into orders values (${number})`).then(
-        () => acknowledged.push(number),
-        () => pause(50),
-      );
+      try {
+        // After each failure the other database is tried.
+        await all[failures % all.length]?.ask(`insert into orders values (${number})`);
+        acknowledged.push(number);
+        await pause(10);
+      } catch {
+        failures += 1;
+        await pause(50);
+      }
     }
   }
   async function watch(): Promise<void> {
