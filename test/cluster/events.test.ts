@@ -1,19 +1,13 @@
 /** The members' events from a real chain that reorganises again and again, while nodes are killed. */
 
-import { mkdtemp, rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import * as AbiEvent from "ox/AbiEvent";
-import { afterAll, beforeAll, expect, test, vi } from "vitest";
+import { beforeAll, expect, test, vi } from "vitest";
 import { randomOf } from "../../scripts/lib/random.ts";
-import type { Cluster } from "../../scripts/testbed/cluster/handle.ts";
-import { startCluster } from "../../scripts/testbed/cluster/launch.ts";
-import { findBasePort } from "../../scripts/testbed/cluster/ports.ts";
 import { rpc } from "../support/anvil.ts";
 import { getJson } from "../support/clients.ts";
+import { useCluster } from "../support/cluster.ts";
 
-const basePort = await findBasePort(3);
 const patience = { timeout: 60_000, interval: 200 };
 const pageSize = 1_000;
 const paid = "event Paid(uint256 amount)";
@@ -23,8 +17,7 @@ const creation = `0x602e600c600039602e6000f3${runtime}`;
 
 type Told = { readonly block: number; readonly transaction: string; readonly amount: string };
 type Shown = Omit<Told, "amount"> & { readonly args: { readonly amount: string } };
-let cluster: Cluster;
-let dataDir: string;
+const cluster = useCluster();
 let [account, shop] = ["", ""];
 let amount = 0;
 
@@ -74,8 +67,6 @@ const untilTold = (position: number) =>
   vi.waitFor(async () => expect(await confirmedAt(position)).toEqual(await onChain()), patience);
 
 beforeAll(async () => {
-  dataDir = await mkdtemp(join(tmpdir(), "dstack-cluster-"));
-  cluster = await startCluster({ dataDir, nodeCount: 3, basePort });
   [account = ""] = await ask<string[]>("eth_accounts");
   shop = (await transact({ data: creation })).contractAddress;
   // These blocks are older than any reorganisation below: they have the members, and the shop.
@@ -85,10 +76,6 @@ beforeAll(async () => {
   const headers = { "content-type": "application/json" };
   const put = await fetch(url, { method: "PUT", headers, body: JSON.stringify(source) });
   expect(put.status).toBe(200);
-});
-afterAll(async () => {
-  await cluster?.stop();
-  await rm(dataDir, { recursive: true, force: true });
 });
 
 /** Each kill takes as long as a node's restart. */

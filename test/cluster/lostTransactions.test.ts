@@ -3,42 +3,25 @@
  * transaction of the same wallet waits behind the gap.
  */
 
-import { mkdtemp, rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { keccak256 } from "viem";
-import { afterAll, beforeAll, expect, test } from "vitest";
-import type { Cluster } from "../../scripts/testbed/cluster/handle.ts";
-import { startCluster } from "../../scripts/testbed/cluster/launch.ts";
+import { afterAll, expect, test } from "vitest";
 import { rpcUrlOf } from "../../scripts/testbed/cluster/node.ts";
 import { findBasePort } from "../../scripts/testbed/cluster/ports.ts";
 import { rpc } from "../support/anvil.ts";
 import { getJson, increment, type Status } from "../support/clients.ts";
-import { type RpcProxy, startRpcProxy, type Tamper } from "../support/rpcProxy.ts";
+import { useCluster } from "../support/cluster.ts";
+import { startRpcProxy, type Tamper } from "../support/rpcProxy.ts";
 
 const basePort = await findBasePort(3);
-let cluster: Cluster;
-let dataDir: string;
-let proxy: RpcProxy;
-
-beforeAll(async () => {
-  dataDir = await mkdtemp(join(tmpdir(), "dstack-cluster-"));
-  proxy = await startRpcProxy(rpcUrlOf(basePort));
-  cluster = await startCluster({
-    dataDir,
-    nodeCount: 3,
-    basePort,
-    // Polls are as rare as with a provider's endpoints, because a change of leader does not wait for them.
-    adaptNode: (_, command) => ({
-      ...command,
-      env: { ...command.env, RPC_URLS: proxy.url, CHAIN_POLL_MS: "" },
-    }),
-  });
-});
-afterAll(async () => {
-  await cluster?.stop();
-  await proxy?.stop();
-  await rm(dataDir, { recursive: true, force: true });
+const proxy = await startRpcProxy(rpcUrlOf(basePort));
+afterAll(() => proxy.stop());
+const cluster = useCluster({
+  basePort,
+  // Polls are as rare as with a provider's endpoints, because a change of leader does not wait for them.
+  adaptNode: (_, command) => ({
+    ...command,
+    env: { ...command.env, RPC_URLS: proxy.url, CHAIN_POLL_MS: "" },
+  }),
 });
 
 const losing: Tamper = async ({ method, params }, answer) => {

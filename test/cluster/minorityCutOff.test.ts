@@ -6,45 +6,26 @@
  * another, or may be heard but hear nobody.
  */
 
-import { mkdtemp, rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, expect, test } from "vitest";
 import { rpcEndpoint } from "../../node/src/chain/endpoints/rpc.ts";
 import { becomes } from "../../scripts/lib/wait.ts";
 import { headOf } from "../../scripts/testbed/chain/blocks.ts";
-import type { Cluster } from "../../scripts/testbed/cluster/handle.ts";
-import { startCluster } from "../../scripts/testbed/cluster/launch.ts";
 import { layoutOf } from "../../scripts/testbed/cluster/layout.ts";
-import { findBasePort } from "../../scripts/testbed/cluster/ports.ts";
 import { type OpenLevers, openLevers } from "../../scripts/testbed/network/levers.ts";
 import { getJson, increment, type Status } from "../support/clients.ts";
+import { useCluster } from "../support/cluster.ts";
 
 /** On an idle machine it takes about 2 to 6 s. */
 const servedWithinMs = 60_000;
 /** Each of the two cut-off members may be named once more, in vain. */
 const mandatesMax = 3;
 
-let cluster: Cluster;
 let levers: OpenLevers;
-let dataDir: string;
 
-beforeAll(async () => {
-  dataDir = await mkdtemp(join(tmpdir(), "dstack-cluster-"));
+afterAll(() => levers?.close());
+const cluster = useCluster(async (dataDir) => {
   levers = await openLevers(layoutOf(dataDir), () => undefined);
-  cluster = await startCluster({
-    dataDir,
-    nodeCount: 5,
-    basePort: await findBasePort(5),
-    blockTimeSeconds: 2,
-    ...levers,
-  });
-});
-
-afterAll(async () => {
-  await cluster?.stop();
-  await levers?.close();
-  await rm(dataDir, { recursive: true, force: true });
+  return { nodeCount: 5, blockTimeSeconds: 2, ...levers };
 });
 
 test.for([

@@ -1,6 +1,5 @@
 /** Reputations on a second chain, written by leaders that fail at the worst moment. */
-import { mkdtemp, readdir, readFile, rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { readdir, readFile } from "node:fs/promises";
 import { join, resolve } from "node:path";
 import * as AbiEvent from "ox/AbiEvent";
 import * as AbiFunction from "ox/AbiFunction";
@@ -14,41 +13,28 @@ import { bookEvents } from "../../scripts/commands/job/book.ts";
 import { type Created, createReputationBook } from "../../scripts/commands/job/reputation.ts";
 import { type Market, openMarket } from "../../scripts/commands/work/market.ts";
 import { jobAddressesOf } from "../../scripts/testbed/chain/jobBook.ts";
-import type { Cluster } from "../../scripts/testbed/cluster/handle.ts";
-import { startCluster } from "../../scripts/testbed/cluster/launch.ts";
-import { findBasePort } from "../../scripts/testbed/cluster/ports.ts";
-import { type Anvil, startAnvil } from "../support/anvil.ts";
+import { startAnvil } from "../support/anvil.ts";
+import { useCluster } from "../support/cluster.ts";
 
 const patience = { timeout: 120_000, interval: 500 };
 const keyOf = (byte: string) => `0x${byte.repeat(32)}`;
 const counted = AbiEvent.fromAbi(reputationBookAbi, "JobCounted");
 /** Additional environment of each node. */
 let settings: Readonly<Record<string, string>> = {};
-let cluster: Cluster;
-let dataDir: string;
-let second: Anvil;
+afterAll(() => second.stop());
+const cluster = useCluster({
+  adaptNode: (_, command) => ({
+    ...command,
+    env: { ...command.env, SERVICES: resolve("test/support/services/dyingBook.ts"), ...settings },
+  }),
+});
+const second = await startAnvil({ chainId: 4_242 });
 let [ann, bob, creator] = [] as unknown as [Market, Market, Market];
 
 beforeAll(async () => {
-  dataDir = await mkdtemp(join(tmpdir(), "dstack-cluster-"));
-  second = await startAnvil({ chainId: 4_242 });
-  cluster = await startCluster({
-    dataDir,
-    nodeCount: 3,
-    basePort: await findBasePort(3),
-    adaptNode: (_, command) => ({
-      ...command,
-      env: { ...command.env, SERVICES: resolve("test/support/services/dyingBook.ts"), ...settings },
-    }),
-  });
   const members = cluster.nodes.map(({ url }) => url);
   const open = (byte: string) => openMarket({ members, signer: keyOf(byte), contract: null });
   [ann, bob, creator] = [await open("a1"), await open("b0"), await open("c1")];
-});
-afterAll(async () => {
-  await cluster?.stop();
-  await second?.stop();
-  await rm(dataDir, { recursive: true, force: true });
 });
 
 type Worker = { readonly active: boolean; readonly capabilities: object };

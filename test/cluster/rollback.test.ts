@@ -1,37 +1,16 @@
 /** All hosts restore old disks at once. The last anchor on the chain reveals this. */
 
-import { cp, mkdtemp, rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { cp, rm } from "node:fs/promises";
 import { join } from "node:path";
-import { afterAll, beforeAll, expect, test } from "vitest";
-import type { Cluster } from "../../scripts/testbed/cluster/handle.ts";
-import { startCluster } from "../../scripts/testbed/cluster/launch.ts";
-import { findBasePort } from "../../scripts/testbed/cluster/ports.ts";
+import { expect, test } from "vitest";
 import { type Counter, getJson, increment, type Status } from "../support/clients.ts";
+import { useCluster } from "../support/cluster.ts";
 
-let cluster: Cluster;
-let dataDir: string;
-let copies: string;
+const cluster = useCluster({ nodeEnvironment: { CHECKPOINT_MS: "200", ANCHOR_EVERY_MS: "1000" } });
 const positions = [0, 1, 2] as const;
 const patience = { timeout: 60_000 };
 const url = (position: number): string => cluster.nodes[position]?.url ?? "";
 const disk = (position: number): string => cluster.nodes[position]?.dataDir ?? "";
-
-beforeAll(async () => {
-  dataDir = await mkdtemp(join(tmpdir(), "dstack-cluster-"));
-  copies = await mkdtemp(join(tmpdir(), "dstack-cluster-copies-"));
-  cluster = await startCluster({
-    dataDir,
-    nodeCount: 3,
-    basePort: await findBasePort(3),
-    nodeEnvironment: { CHECKPOINT_MS: "200", ANCHOR_EVERY_MS: "1000" },
-  });
-});
-
-afterAll(async () => {
-  await cluster?.stop();
-  for (const folder of [dataDir, copies]) await rm(folder, { recursive: true, force: true });
-});
 
 type Anchored = Status & {
   readonly lastIndex: number;
@@ -72,7 +51,8 @@ test("a rollback of all disks behind the last anchor is refused, and one good di
 });
 
 const recursive = { recursive: true };
-const copy = (age: "old" | "new", position: number) => join(copies, `${age}${position}`);
+const copy = (age: "old" | "new", position: number) =>
+  join(cluster.layout.dataDir, "copies", `${age}${position}`);
 const killAll = () => Promise.all(positions.map((position) => cluster.kill(position, "SIGKILL")));
 const startAll = () => Promise.all(positions.map((position) => cluster.restart(position)));
 const status = (position: number) => getJson<Anchored>(`${url(position)}/status`);

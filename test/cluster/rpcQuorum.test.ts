@@ -3,17 +3,14 @@
  * reports those that disagree. If too many lie, only this node is deceived.
  */
 
-import { mkdtemp, readFile, rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
-import { afterAll, afterEach, beforeAll, beforeEach, expect, test } from "vitest";
-import type { Cluster } from "../../scripts/testbed/cluster/handle.ts";
-import { startCluster } from "../../scripts/testbed/cluster/launch.ts";
-import { nodeName, rpcUrlOf } from "../../scripts/testbed/cluster/node.ts";
+import { readFile } from "node:fs/promises";
+import { afterAll, afterEach, beforeEach, expect, test } from "vitest";
+import { rpcUrlOf } from "../../scripts/testbed/cluster/node.ts";
 import { findBasePort } from "../../scripts/testbed/cluster/ports.ts";
 import { type Counter, getJson, increment, type Status, startLoad } from "../support/clients.ts";
+import { useCluster } from "../support/cluster.ts";
 import { type ClusterSaid, forging, freezing } from "../support/forgedCluster.ts";
-import { type RpcProxy, startRpcProxy, type Tamper } from "../support/rpcProxy.ts";
+import { startRpcProxy, type Tamper } from "../support/rpcProxy.ts";
 
 type Seen = Status & { readonly chain: { readonly disagreeing: readonly string[] } };
 type LogPage = { readonly entries: readonly { readonly index: number; readonly hash: string }[] };
@@ -23,30 +20,23 @@ const patience = { timeout: 60_000, interval: 100 };
 /** node3 has its own endpoints; the others use the chain's. */
 const own = 2;
 
-let cluster: Cluster;
-let dataDir: string;
-let proxies: readonly RpcProxy[];
+const proxies = await Promise.all([0, 1, 2].map(() => startRpcProxy(rpcUrlOf(basePort))));
 /** The environment of node3 at its next start. */
-let environment: Readonly<Record<string, string>>;
+let environment: Readonly<Record<string, string>> = {
+  RPC_URLS: proxies.map((proxy) => proxy.url).join(","),
+  RPC_QUORUM: "2",
+};
 
 const url = (position: number): string => cluster.nodes[position]?.url ?? "";
 const statusOf = (position: number) => getJson<Seen>(`${url(position)}/status`);
 const nameOf = (proxy: number) => `rpc ${proxy + 1} (${new URL(urlOf(proxy)).host})`;
 const urlOf = (proxy: number): string => proxies[proxy]?.url ?? "";
 
-beforeAll(async () => {
-  dataDir = await mkdtemp(join(tmpdir(), "dstack-cluster-"));
-  proxies = await Promise.all([0, 1, 2].map(() => startRpcProxy(rpcUrlOf(basePort))));
-  environment = { RPC_URLS: proxies.map((proxy) => proxy.url).join(","), RPC_QUORUM: "2" };
-  cluster = await startCluster({
-    dataDir,
-    nodeCount: 3,
-    basePort,
-    adaptNode: (number, command) =>
-      nodeName(number) === nodeName(own + 1)
-        ? { ...command, env: { ...command.env, ...environment } }
-        : command,
-  });
+afterAll(() => Promise.all(proxies.map((proxy) => proxy.stop())));
+const cluster = useCluster({
+  basePort,
+  adaptNode: (number, command) =>
+    number === own + 1 ? { ...command, env: { ...command.env, ...environment } } : command,
 });
 beforeEach(async () => {
   // These tests need node3 to be a follower.
@@ -56,11 +46,6 @@ afterEach(async () => {
   for (const proxy of proxies) proxy.tamper((_, answer) => answer());
   await mine();
   await cluster.waitUntilServing(60_000);
-});
-afterAll(async () => {
-  await cluster?.stop();
-  await Promise.all((proxies ?? []).map((proxy) => proxy.stop()));
-  await rm(dataDir, { recursive: true, force: true });
 });
 
 const stranger = `0x${"5a".repeat(32)}` as const;

@@ -1,53 +1,43 @@
 /** A real cluster, checked from outside. The third member is reached through a proxy that can lie. */
 
 import { execFile } from "node:child_process";
-import { mkdtemp, rm, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, expect, test } from "vitest";
-import type { Command } from "../../scripts/lib/child.ts";
-import type { Cluster } from "../../scripts/testbed/cluster/handle.ts";
-import { startCluster } from "../../scripts/testbed/cluster/launch.ts";
 import { attestationRoot } from "../../scripts/testbed/cluster/layout.ts";
 import { findBasePort, pccsPortOf } from "../../scripts/testbed/cluster/ports.ts";
 import { readRecord } from "../../scripts/testbed/cluster/record.ts";
-import { type NodeProxy, startNodeProxy } from "../scripts/commands/verify/nodeProxy.ts";
+import { startNodeProxy } from "../scripts/commands/verify/nodeProxy.ts";
 import { type Document, type Finding, type Member, run } from "../scripts/commands/verify/run.ts";
 import { increment } from "../support/clients.ts";
+import { useCluster } from "../support/cluster.ts";
 import { startRpcProxy } from "../support/rpcProxy.ts";
 import { startSimulator } from "../support/simulator.ts";
 
 const basePort = await findBasePort(3);
-let cluster: Cluster;
-let dataDir: string;
-let proxy: NodeProxy;
-/** Overrides the launcher's environment, by node. */
-let overrides: Readonly<Record<number, Readonly<Record<string, string>>>> = {};
 const url = (position: number): string => cluster.nodes[position]?.url ?? "";
 const third = `http://127.0.0.1:${basePort + 2}`;
+const proxy = await startNodeProxy(third);
+afterAll(() => proxy.stop());
+/** Overrides the launcher's environment, by node. */
+let overrides: Readonly<Record<number, Readonly<Record<string, string>>>> = {
+  3: { ENDPOINT: proxy.url },
+};
+const cluster = useCluster({
+  basePort,
+  nodeEnvironment: { CHECKPOINT_MS: "500" },
+  adaptNode: (number, command) => ({ ...command, env: { ...command.env, ...overrides[number] } }),
+});
+let dataDir: string;
 
 beforeAll(async () => {
-  dataDir = await mkdtemp(join(tmpdir(), "dstack-cluster-"));
-  proxy = await startNodeProxy(third);
-  overrides = { 3: { ENDPOINT: proxy.url } };
-  const adaptNode = (number: number, command: Command): Command => ({
-    ...command,
-    env: { ...command.env, ...overrides[number] },
-  });
-  const nodeEnvironment = { CHECKPOINT_MS: "500" };
-  cluster = await startCluster({ dataDir, nodeCount: 3, basePort, nodeEnvironment, adaptNode });
+  dataDir = cluster.layout.dataDir;
   await increment(url(0));
 });
 
 afterEach(() => {
   proxy.lie(null);
   proxy.cut(false);
-});
-
-afterAll(async () => {
-  await cluster?.stop();
-  await proxy?.stop();
-  await rm(dataDir, { recursive: true, force: true });
 });
 
 /** Verifies the local cluster, starting from its node1 or another target. */

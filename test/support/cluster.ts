@@ -8,18 +8,25 @@ import type { Cluster } from "../../scripts/testbed/cluster/handle.ts";
 import { startCluster } from "../../scripts/testbed/cluster/launch.ts";
 import { findBasePort } from "../../scripts/testbed/cluster/ports.ts";
 
+type Options = Partial<ClusterOptions>;
+
 /**
  * Starts three nodes before the first test. Removes them and their folder after the last.
  *
+ * @param options may be a function of the folder, which can also start what the nodes need. An `afterAll` that ends
+ * this belongs above the call: then it runs once the cluster has stopped.
  * @returns the cluster, whose properties can be read once the first test begins
  */
-export function useCluster(options: Partial<ClusterOptions> = {}): Cluster {
+export function useCluster(
+  options: Options | ((dataDir: string) => Promise<Options>) = {},
+): Cluster {
   let dataDir = "";
   let running: Cluster | undefined;
   beforeAll(async () => {
     dataDir = await mkdtemp(join(tmpdir(), "dstack-cluster-"));
-    const basePort = await findBasePort(3);
-    running = await startCluster({ dataDir, nodeCount: 3, basePort, ...options });
+    const asked = typeof options === "function" ? await options(dataDir) : options;
+    const { nodeCount = 3, basePort = await findBasePort(Math.max(nodeCount, 3)) } = asked;
+    running = await startCluster({ dataDir, nodeCount, basePort, ...asked });
   });
   afterAll(async () => {
     await running?.stop();

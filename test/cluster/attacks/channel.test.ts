@@ -3,54 +3,43 @@
 import { spawn } from "node:child_process";
 import { hash } from "node:crypto";
 import { once } from "node:events";
-import { mkdtemp, rm } from "node:fs/promises";
 import { connect as connectPlain } from "node:net";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { connect } from "node:tls";
-import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test } from "vitest";
-import { createTlsIdentity, type TlsIdentity } from "../../../node/src/transport/identity.ts";
+import { afterAll, beforeEach, expect, onTestFinished, test } from "vitest";
+import { createTlsIdentity } from "../../../node/src/transport/identity.ts";
 import { pinOf } from "../../../scripts/commands/verify/channel.ts";
-import type { Command } from "../../../scripts/lib/child.ts";
 import { get } from "../../../scripts/lib/get.ts";
-import type { Cluster } from "../../../scripts/testbed/cluster/handle.ts";
-import { startCluster } from "../../../scripts/testbed/cluster/launch.ts";
 import { findBasePort } from "../../../scripts/testbed/cluster/ports.ts";
 import { type Document, type Member, run } from "../../scripts/commands/verify/run.ts";
 import { increment as incrementAt } from "../../support/clients.ts";
-import { type ClientProxy, startClientProxy } from "./clientProxy.ts";
+import { useCluster } from "../../support/cluster.ts";
+import { startClientProxy } from "./clientProxy.ts";
 import { patience } from "./kit/patience.ts";
 
 const basePort = await findBasePort(3);
 const third = { host: "127.0.0.1", port: basePort + 2 };
 const allOfThem = Number.POSITIVE_INFINITY;
-let dataDir: string;
-let cluster: Cluster;
-let between: ClientProxy;
-let hostsOwn: TlsIdentity;
-
-beforeAll(async () => {
-  dataDir = await mkdtemp(join(tmpdir(), "dstack-cluster-"));
-  hostsOwn = await createTlsIdentity(third.host);
-  between = await startClientProxy(third.port, hostsOwn);
-  const adaptNode = (number: number, command: Command): Command => {
-    const own = number === 3 ? { ENDPOINT: between.url } : {};
-    return { ...command, env: { ...command.env, ...own } };
-  };
-  const nodeEnvironment = { CHECKPOINT_MS: "500" };
-  const options = { dataDir, nodeCount: 3, basePort, tls: true, nodeEnvironment, adaptNode };
-  cluster = await startCluster(options);
-});
-afterAll(async () => {
-  await cluster?.stop();
-  await between?.stop();
-  await rm(dataDir, { recursive: true, force: true });
+const hostsOwn = await createTlsIdentity(third.host);
+const between = await startClientProxy(third.port, hostsOwn);
+afterAll(() => between.stop());
+const cluster = useCluster({
+  basePort,
+  tls: true,
+  nodeEnvironment: { CHECKPOINT_MS: "500" },
+  adaptNode: (number, command) =>
+    number === 3 ? { ...command, env: { ...command.env, ENDPOINT: between.url } } : command,
 });
 beforeEach(() => between.behave({ relayed: allOfThem, change: (answer) => answer }));
 
 async function verify(): Promise<Document> {
-  const { code, output } = await run("--data-dir", dataDir, "--root", "dev", "--json");
+  const { code, output } = await run(
+    "--data-dir",
+    cluster.layout.dataDir,
+    "--root",
+    "dev",
+    "--json",
+  );
   const document = JSON.parse(output) as Document;
   expect(code).toBe(document.verified ? 0 : 1);
   return document;
@@ -151,7 +140,7 @@ test("a call that was recorded cannot be made again", async () => {
 
 test("`connect` leads programs past such a host, also once members have new keys", async () => {
   const port = basePort + 900;
-  const options = ["--root", "dev", "--data-dir", dataDir, "--port", `${port}`];
+  const options = ["--root", "dev", "--data-dir", cluster.layout.dataDir, "--port", `${port}`];
   const tunnel = spawn(process.execPath, ["scripts/main.ts", "connect", ...options]);
   onTestFinished(() => void tunnel.kill());
   await once(tunnel.stdout, "data");
