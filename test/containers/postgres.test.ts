@@ -2,7 +2,8 @@
 import { setTimeout as pause } from "node:timers/promises";
 import pg from "pg";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { docker, openProject, type Project } from "./project.ts";
+import { runScript } from "../scripts/commands/start/command.ts";
+import { openProject, type Project } from "./project.ts";
 
 const machines = [1, 2, 3] as const;
 const patience = { timeout: 180_000, interval: 250 };
@@ -70,16 +71,22 @@ test("a primary that was cut off comes back as a standby, and its successor's ro
   await expect.poll(list, patience).toContain("Sync Standby");
   const lost = await primaryMachine();
   const survivor = (lost % machines.length) + 1;
-  const link = [`${project.name}_mesh`, await project.containerOf(`machine${lost}`)];
-  await docker(["network", "disconnect", ...link]);
+  expect(await fault("partition", `node${lost}`)).toContain("(cut off)");
   const insert = "insert into orders values (-1) on conflict (n) do update set n = -1 returning n";
   await expect.poll(() => column(survivor, insert), patience).toEqual([-1]);
   const stored = await column(survivor, "select n from orders");
   await expect.poll(() => standbyAndRows(lost), patience).toMatch(/^t/);
 
-  await docker(["network", "connect", "--alias", `node${lost}.mesh`, ...link]);
+  expect(await fault("heal")).toContain("every node reaches every other");
   await expect.poll(() => standbyAndRows(lost), patience).toBe(`t|${stored.length}`);
 });
+
+async function fault(...words: readonly string[]): Promise<string> {
+  const options = ["--compose", project.name, "--timeout", `${patience.timeout / 1_000}`];
+  const { code, output } = await runScript("fault", [...options, ...words]);
+  expect(code, output).toBe(0);
+  return output;
+}
 
 /** What the machine's own database says, such as `t|40`. */
 function standbyAndRows(machine: number): Promise<string> {

@@ -89,7 +89,12 @@ function containerNodes(node: FindNode, say: Say): NodeFaults {
     };
   return {
     kill: doing(kill, "killed"),
-    start: doing(start, "started"),
+    async start(number) {
+      const { holder } = node(number);
+      // Docker starts no container in the network of one that is down.
+      if (holder !== undefined) await start(holder);
+      await doing(start, "started")(number);
+    },
     pause: doing(pause, "paused"),
     resume: doing(unpause, "resumed"),
   };

@@ -11,6 +11,8 @@ export type Description = ContainerState & {
   readonly environment: ReadonlyMap<string, string>;
   /** By mount point. */
   readonly volumes: ReadonlyMap<string, Volume>;
+  /** The container whose networks it shares, if it has none of its own. `addresses` are then the holder's. */
+  readonly holder?: string;
 };
 
 /** @property name of a volume, or path of a folder or file on the host */
@@ -18,6 +20,8 @@ export type Volume = { readonly name: string; readonly writable: boolean };
 
 const describedSchema = z.array(
   z.object({
+    Id: z.string(),
+    HostConfig: z.object({ NetworkMode: z.string() }),
     Config: z.object({
       Image: z.string(),
       User: z.string(),
@@ -53,8 +57,14 @@ export async function describeAll(filter: string): Promise<readonly Description[
 /** @param text the output of `docker container inspect` */
 export function parseDescribed(text: string): readonly Description[] {
   const states = parseInspected(text);
-  return describedSchema.parse(JSON.parse(text)).map(({ Config, Mounts }, at) => ({
+  const all = describedSchema.parse(JSON.parse(text));
+  function sharedBy(networkMode: string) {
+    const holder = states[all.findIndex(({ Id }) => networkMode === `container:${Id}`)];
+    return holder && { holder: holder.name, addresses: holder.addresses };
+  }
+  return all.map(({ Config, HostConfig, Mounts }, at) => ({
     ...(states[at] as ContainerState),
+    ...sharedBy(HostConfig.NetworkMode),
     image: Config.Image,
     user: Config.User,
     command: Config.Cmd ?? [],

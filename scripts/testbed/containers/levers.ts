@@ -46,8 +46,9 @@ export function containerLevers({ partsNow, meshes, extras, say }: LeversOptions
         .map(async (mesh) => {
           const isOn = node.addresses.has(mesh.network);
           const belongs = leavers.get(mesh)?.includes(node.number) !== true;
-          if (isOn && !belongs) await disconnect(mesh.network, node.name);
-          if (!isOn && belongs && !stay) await connect(mesh.network, node.name, meshName(node));
+          const holder = node.holder ?? node.name;
+          if (isOn && !belongs) await disconnect(mesh.network, holder);
+          if (!isOn && belongs && !stay) await connect(mesh.network, holder, meshName(node));
         }),
     );
     await Promise.all(changes);

@@ -3,7 +3,9 @@ import { parseDescribed } from "../../../../scripts/testbed/containers/descripti
 
 test("a container is described by what it was made from, beside its state", () => {
   const inspected = {
+    Id: "a1",
     Name: "/p-node1-1",
+    HostConfig: { NetworkMode: "p_mesh" },
     State: { Status: "running", ExitCode: 0 },
     Config: {
       Image: "cluster:local",
@@ -39,15 +41,26 @@ test("a container is described by what it was made from, beside its state", () =
   );
 });
 
+const bare = {
+  Id: "c1",
+  Name: "/p-chain-1",
+  HostConfig: { NetworkMode: "none" },
+  State: { Status: "exited", ExitCode: 1 },
+  Config: { Image: "chain", User: "", Cmd: null, Labels: {}, Env: null },
+  Mounts: [],
+  NetworkSettings: { Networks: {} },
+};
+
 test("a container without a command or an environment of its own has none", () => {
-  const inspected = {
-    Name: "/p-chain-1",
-    State: { Status: "exited", ExitCode: 1 },
-    Config: { Image: "chain", User: "", Cmd: null, Labels: {}, Env: null },
-    Mounts: [],
-    NetworkSettings: { Networks: {} },
-  };
-  expect(parseDescribed(JSON.stringify([inspected]))).toMatchObject([
-    { status: "exited", command: [] },
-  ]);
+  expect(parseDescribed(JSON.stringify([bare]))).toMatchObject([{ status: "exited", command: [] }]);
+});
+
+test("a container in another one's network has that holder's addresses", () => {
+  const NetworkSettings = { Networks: { p_mesh: { IPAddress: "172.16.0.2" } } };
+  const machine = { ...bare, Id: "m1", Name: "/p-machine1-1", NetworkSettings };
+  const node = { ...bare, HostConfig: { NetworkMode: "container:m1" } };
+  const [joined, holder] = parseDescribed(JSON.stringify([node, machine]));
+  expect(joined?.holder).toBe("p-machine1-1");
+  expect(joined?.addresses).toEqual(new Map([["p_mesh", "172.16.0.2"]]));
+  expect(holder).not.toHaveProperty("holder");
 });
