@@ -58,9 +58,11 @@ export async function appComposeOfRelease(
 /** Adds the services' shared ports. @throws UsageError */
 function valuesWith(values: ClusterValues, { services }: FurtherServices): ClusterValues {
   const { DOCKER_SOCKET: socket = "", SHARED_PORTS: given = "" } = values;
-  if (socket !== "") {
+  for (const [name, { environment = [] }] of Object.entries(services)) {
+    const variables = Array.isArray(environment) ? environment : Object.keys(environment);
+    if (socket === "" || !variables.some((each) => /^DOCKER_SOCKET(=|$)/.test(each))) continue;
     throw new UsageError(
-      "DOCKER_SOCKET: a node that shares its network cannot run deployments; expected it empty, or no --with",
+      `services.${name}.environment.DOCKER_SOCKET: the node finds its own container by this variable; expected another name`,
     );
   }
   const ports = Object.entries(services).flatMap(([name, service]) =>

@@ -146,9 +146,16 @@ test.each<readonly [text: string, problem: string]>([
   await expect(measured(text)).rejects.toThrow(problem);
 });
 
-test("they are refused beside deployments, and with a release that lacks connect", async () => {
+test("beside deployments only the node gets the engine, and no service may pass for the node", async () => {
   const engine = { DOCKER_SOCKET: "/var/run/docker.sock" };
-  await expect(measured(postgres, engine)).rejects.toThrow("cannot run deployments");
+  const { node, ...others } = composeIn(await measured(postgres, engine)).services;
+  expect(node.volumes).toContain("/var/run/docker.sock:/var/run/docker.sock");
+  expect(JSON.stringify(others)).not.toContain("docker.sock");
+  const twin = serviceWith("environment: [DOCKER_SOCKET=/a]");
+  await expect(measured(twin, engine)).rejects.toThrow("finds its own container by this variable");
+});
+
+test("they are refused with a release that lacks connect", async () => {
   const earlier = join(folder, "earlier.json");
   const releases = await readReleases(record);
   await writeReleases(
