@@ -1,12 +1,13 @@
 /** Nodes that are containers themselves, as in a CVM. Their workloads run beside them, on the same engine. */
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, beforeAll, expect, test, vi } from "vitest";
+import { findBasePort, whileBuildingMs } from "../../../scripts/testbed/cluster/ports.ts";
 import { docker, openProject, type Project } from "../project.ts";
 import { containersOf, unique } from "./members.ts";
 
 type Deployment = {
   /** URLs of the healthy replicas. */
   readonly urls: readonly string[];
-  readonly replicas: readonly { readonly id: string }[];
+  readonly replicas: readonly { readonly id: string; readonly exitCode: number | null }[];
 };
 
 const patient = { timeout: 180_000, interval: 500 };
@@ -26,19 +27,27 @@ const server = {
 };
 
 let project: Project;
-const [web, single] = [unique("web"), unique("single")];
+/** On the engine's bridge, which only this machine and its containers reach. */
+let front: { readonly host: string; readonly at: number };
+const [web, single, caller] = [unique("web"), unique("single"), unique("caller")];
 
 beforeAll(async () => {
-  project = await openProject("compose/workloads.yaml");
+  const format = "{{(index .IPAM.Config 0).Gateway}}";
+  const host = (await docker(["network", "inspect", "bridge", "--format", format])).trim();
+  front = { host, at: await findBasePort(1, whileBuildingMs) };
+  vi.stubEnv("FRONT_HOST", front.host);
+  vi.stubEnv("FRONT_PORTS", `${front.at}`);
+  project = await openProject("compose/workloads.yaml", "compose/fronts.yaml");
   await project.compose("up", "--build", "--wait");
 });
 
 afterAll(async () => {
   await project.remove();
+  vi.unstubAllEnvs();
 });
 
 test("replicas beside their nodes are checked, found by clients, and reach their members", async () => {
-  await deploy({ ...server, name: web, replicas: 3 });
+  await deploy({ ...server, name: web, replicas: 3, front: [{ port: 8_000, at: front.at }] });
   await expect.poll(async () => (await look(web)).urls.length, patient).toBe(3);
   const { urls, replicas } = await look(web);
   for (const url of urls) expect(new URL(url).hostname).toBe("127.0.0.1");
@@ -47,6 +56,20 @@ test("replicas beside their nodes are checked, found by clients, and reach their
   expect(said.map(({ replica }) => replica).toSorted()).toEqual(
     replicas.map(({ id }) => id).toSorted(),
   );
+});
+
+test("the front of a node in a container leads to all replicas, for clients and for other replicas", async () => {
+  const reached = new Set<string>();
+  async function reach(): Promise<number> {
+    const asked = { headers: { connection: "close" } };
+    const answer = await fetch(`http://${front.host}:${front.at}`, asked);
+    return reached.add(((await answer.json()) as { readonly replica: string }).replica).size;
+  }
+  await expect.poll(reach, patient).toBe(3);
+  const script = `exec 3<>/dev/tcp/${web}.cluster/${front.at}; printf 'GET / HTTP/1.0\\r\\n\\r\\n' >&3; grep ${web} <&3`;
+  const task = { command: ["bash", "-c", script], policy: { restart: "on-failure" } };
+  await deploy({ image: server.image, name: caller, uses: [web], ...task });
+  await expect.poll(async () => (await look(caller)).replicas[0]?.exitCode, patient).toBe(0);
 });
 
 test("what may run but once ends without its node, by a guard that ends as well", async () => {
@@ -70,7 +93,7 @@ test("what may run but once ends without its node, by a guard that ends as well"
 });
 
 test("nothing is left of what was removed", async () => {
-  for (const name of [web, single]) {
+  for (const name of [web, single, caller]) {
     const remove = async () => (await fetch(urlOf(name), { method: "DELETE" })).status;
     await expect.poll(remove, patient).toBe(404);
     await expect.poll(() => containersOf(name), patient).toEqual([]);
