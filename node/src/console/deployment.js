@@ -142,7 +142,7 @@ function toolsOf(name, { ask, onChange }) {
     return h("button", { type: "button", click, "aria-label": `${verb} ${name}` }, verb);
   };
   const rollback = askingButton("Roll back", () => ({
-    about: `It goes back to ${former}, with the settings of then. The number of replicas stays.`,
+    about: `It goes back to ${former}, with the settings of then. The number of replicas stays, and so does each front whose port it had.`,
     act: () => change("POST", `${path}/rollback`).then(onChange),
   }));
   const remove = askingButton("Remove", () => ({

@@ -95,7 +95,7 @@ function addLooks(deployment: Command, decide: Decide): void {
     named(deployment, kind, about).action((name: string) => decide({ kind, name }));
   look("show", "show the replicas, where they run, and their state");
   look("events", "show a deployment's history");
-  look("versions", "list its last ten healthy versions; --json has their settings");
+  look("versions", "list its last ten healthy versions, and what each changed");
   look("stats", "show the processor and memory that each replica uses");
   named(deployment, "logs", "what its replicas printed last")
     .option(
@@ -120,7 +120,7 @@ function addLooks(deployment: Command, decide: Decide): void {
 function addChanges(deployment: Command, decide: Decide): void {
   type Timeout = { readonly timeout: number };
   const awaited = (verb: string, about: string) => withTimeout(named(deployment, verb, about));
-  awaited("rollback", "go back to the last version before this one that was healthy")
+  awaited("rollback", "go back to the last healthy version before this one; later fronts stay")
     .option("--to <version>", "or to this one, as `versions` lists it", (text) =>
       wholeNumber(text, 1, 999_999_999),
     )

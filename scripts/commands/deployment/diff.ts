@@ -1,5 +1,6 @@
 /** Compares what a deployment is to run with what it runs. */
 import { isDeepStrictEqual } from "node:util";
+import { printable } from "../../../node/src/runtime/lib/printable.ts";
 import { type DeploymentSpec, groups } from "../../../node/src/services/deployments/spec.ts";
 
 /** `from` and `to` are absent where the field is. */
@@ -35,11 +36,14 @@ function flat(spec: DeploymentSpec): ReadonlyMap<string, unknown> {
 export function diffText(name: string, changes: readonly Difference[] | null): string {
   if (changes === null) return `${name} is new.`;
   if (changes.length === 0) return `${name} has these settings already.`;
+  return [`${name} changes:`, ...diffLines(changes)].join("\n");
+}
+
+export function diffLines(changes: readonly Difference[]): readonly string[] {
   const line = (sign: string, field: string, value: unknown) =>
-    value === undefined ? [] : [`${sign} ${field}: ${JSON.stringify(value)}`];
-  const lines = changes.flatMap(({ field, from, to }) => [
+    value === undefined ? [] : [`${sign} ${printable(field)}: ${JSON.stringify(value)}`];
+  return changes.flatMap(({ field, from, to }) => [
     ...line("-", field, from),
     ...line("+", field, to),
   ]);
-  return [`${name} changes:`, ...lines].join("\n");
 }

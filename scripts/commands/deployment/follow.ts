@@ -11,7 +11,7 @@ type Following = {
   readonly tail: number;
   readonly replica?: string;
   readonly say: (line: string) => void;
-  /** For what keeps a replica's output away. Each reason is told once. */
+  /** For what keeps a replica's output away. Each reason that lasts is told once. */
   readonly complain: (line: string) => void;
 };
 
@@ -48,7 +48,8 @@ function readerOf({ text }: Pick<Cluster, "text">, wanted: Following, id: string
   const { name, say, complain } = wanted;
   let [tail, isBusy] = [first, false];
   let after: string | null = null;
-  let told: string | undefined;
+  let problem: string | undefined;
+  let repeats = 0;
   return async (): Promise<void> => {
     if (isBusy) return;
     isBusy = true;
@@ -58,10 +59,12 @@ function readerOf({ text }: Pick<Cluster, "text">, wanted: Following, id: string
     )
       .then(JSON.parse)
       .catch((error: unknown) => ({ text: "", until: after, problem: reasonOf(error) }));
+    repeats = output.problem === problem ? repeats + 1 : 0;
     if (output.problem === undefined) tail = linesMax;
-    else if (output.problem !== told) complain(`${id}: ${output.problem}`);
+    // A replica that has ended since it was listed is unknown once, and is not asked again.
+    else if (repeats === 1) complain(`${id}: ${output.problem}`);
     const lines = output.text === "" ? [] : output.text.replace(/\n$/, "").split("\n");
     for (const line of lines) say(`${id} | ${line}`);
-    [after, told, isBusy] = [output.until, output.problem, false];
+    [after, problem, isBusy] = [output.until, output.problem, false];
   };
 }

@@ -9,6 +9,7 @@ import { placeOf, trustOf } from "../verify/place.ts";
 import { standardsAt } from "../verify/verify.ts";
 import { followBook } from "./book.ts";
 import { parseDeploymentOptions, parseImageOptions, type Task } from "./cli.ts";
+import { warningsOfNames } from "./composeNames.ts";
 import { diffText } from "./diff.ts";
 import { examineDeployment } from "./evidence.ts";
 import { follow } from "./follow.ts";
@@ -16,6 +17,7 @@ import { forward } from "./forward.ts";
 import { type Cluster, composedAt, openCluster, type Where } from "./open.ts";
 import { removeDeployment, removeVolumes } from "./remove.ts";
 import { requestFor, requireAccepted } from "./request.ts";
+import { rollBack } from "./rollBack.ts";
 import { eventsOf, listText, planText, textOf } from "./show.ts";
 import { membersOf, statsOf, versionsOf, volumesOf } from "./tables.ts";
 import { adviceFor, deploymentOf, untilHealthy } from "./wait.ts";
@@ -52,6 +54,7 @@ async function deploy(cluster: Cluster, all: readonly Wanted[], timeout: number)
   const outputs: CommandOutput[] = [];
   const requests = await requestsFor(cluster, all);
   if (requests.length > 1) await requireAccepted(cluster, requests);
+  for (const line of warningsOfNames(requests)) complain(line);
   for (const { name, body, whole, kept, changes, isWhole } of requests) {
     if (changes !== null) complain(diffText(name, changes));
     sayKept(name, kept);
@@ -162,16 +165,9 @@ async function carryOut(where: Where, task: Task): Promise<CommandOutput> {
       return logsOf(cluster, task);
     case "forward":
       return forward(cluster, task);
-    case "rollback": {
-      const { name, timeout, to } = task;
-      if (to === undefined)
-        await call("POST /api/v1/deployments/:name/rollback", { params: { name } });
-      else {
-        const params = { name, number: `${to}` };
-        await call("POST /api/v1/deployments/:name/versions/:number/rollback", { params });
-      }
-      return waitFor(cluster, name, timeout);
-    }
+    case "rollback":
+      complain(await rollBack(cluster, task));
+      return waitFor(cluster, task.name, task.timeout);
     case "scale": {
       const { name, replicas, timeout } = task;
       await call("PATCH /api/v1/deployments/:name", { params: { name }, body: { replicas } });

@@ -47,7 +47,13 @@ export function textOf(shown: Shown): string {
     `healthy: ${healthyOf(shown)}`,
     `image: ${imageOf(shown)}`,
     ...programOf(spec),
-    ...(spec.volumes ?? []).map((volume) => `volume: ${volume.name} at ${volume.path}`),
+    ...(spec.front ?? []).map(
+      ({ at, port }) => `front: port ${at} of every member leads to port ${port}`,
+    ),
+    ...(spec.uses ?? []).map((other) => `uses: the fronts of ${other}, at ${other}.cluster`),
+    ...(spec.volumes ?? []).map(
+      (volume) => `volume: ${volume.name} at ${volume.path}, limited only by its member's disk`,
+    ),
     ...(waiting === null ? [] : [`waiting: ${waiting}`]),
     ...(rows.length === 0 ? [] : ["", ...columns([head, ...rows])]),
   ].join("\n");

@@ -2,6 +2,7 @@
 import type { MemberStatus } from "../../../node/src/runtime/service.ts";
 import type { ReplicaUsage } from "../../../node/src/services/deployments/member/memberApi.ts";
 import { columns } from "../../lib/columns.ts";
+import { differences, diffLines } from "./diff.ts";
 import type { Cluster } from "./open.ts";
 import { imageOf, stateOf } from "./show.ts";
 import { memberName } from "./wait.ts";
@@ -56,15 +57,27 @@ function roomOf(machine: Machine | null): string {
   return `${free("cpu")} CPUs, ${free("memoryMb")} MB`;
 }
 
-export async function versionsOf({ call }: Cluster, name: string) {
-  const versions = await call("GET /api/v1/deployments/:name/versions", { params: { name } });
+/** Below each version stand the settings in which it differs from the one before it. */
+export async function versionsOf({ call }: Pick<Cluster, "call">, name: string) {
+  const listed = await call("GET /api/v1/deployments/:name/versions", { params: { name } });
+  const versions = listed.map((version, at) => {
+    const before = listed[at + 1];
+    // A rollback leaves the number of replicas as it is.
+    const changes = before && differences(before.spec, version.spec);
+    return { ...version, changes: changes?.filter(({ field }) => field !== "replicas") ?? null };
+  });
   const rows = versions.map(({ number, current, changedMs, by, spec, image }) => [
     current ? `${number}, runs now` : `${number}`,
     changedMs === null ? "" : new Date(changedMs).toISOString(),
     by ?? "",
     imageOf({ spec, image }),
   ]);
-  const table = columns([["version", "asked for", "by", "image"], ...rows]).join("\n");
+  const [head, ...lines] = columns([["version", "asked for", "by", "image"], ...rows]);
+  const entries = versions.flatMap(({ changes }, at) => [
+    lines[at],
+    ...diffLines(changes ?? []).map((line) => `  ${line}`),
+  ]);
+  const table = [head, ...entries].join("\n");
   const text = rows.length === 0 ? `No version of ${name} was healthy yet.` : table;
   return { document: { versions }, text };
 }

@@ -26,6 +26,8 @@ export type Wanted = {
   readonly login?: Login | undefined;
   /** From a Compose file: settings that it leaves out are not kept. */
   readonly isWhole?: boolean;
+  /** The other services of its Compose file. */
+  readonly neighbours?: readonly string[];
 };
 type Login = { readonly username: string; readonly password: string };
 
@@ -97,7 +99,7 @@ export function withSpec(command: Command): Command {
     .option("--executable <folder>", "likewise, and it may run what is there; repeatable", listed)
     .option(
       "--volume <name:folder>",
-      "on its member's disk, such as data:/var/lib/db; repeatable",
+      "on its member's disk, which it can fill: data:/var/lib/db; repeatable",
       volume,
     )
     .option("--stop-grace <seconds>", "from SIGTERM to SIGKILL (default: 10)", (text) =>
@@ -142,7 +144,11 @@ export async function wantedOf(
     const names = all.map((service) => service.name).join(", ");
     throw new UsageError(`expected --name with one of the file's services: ${names}`);
   }
-  return chosen.map((service) => ({ ...withOptions(service, image, given), isWhole: true }));
+  return chosen.map((service) => ({
+    ...withOptions(service, image, given),
+    isWhole: true,
+    neighbours: all.flatMap((other) => (other === service ? [] : other.name)),
+  }));
 }
 
 function withOptions(

@@ -247,9 +247,11 @@ test("a Compose service keeps its volume through update, rollback and removal, u
   onTestFinished(() => void follower.kill());
   const followerEnded = once(follower, "close");
   let followed = "";
-  follower.stdout.on("data", (data) => {
-    followed += data;
-  });
+  for (const stream of [follower.stdout, follower.stderr]) {
+    stream.on("data", (data) => {
+      followed += data;
+    });
+  }
   await expect.poll(() => followed, patience).toContain("| has a\n");
 
   expect(await cli(["run", "--file", "-"], file("b"))).toContain('+ env.VERSION: "b"');
@@ -264,6 +266,7 @@ test("a Compose service keeps its volume through update, rollback and removal, u
 
   expect(await cli(["deployment", "remove", name])).toContain("Its volumes stay");
   expect(await followerEnded).toEqual([0, null]);
+  expect(followed).toMatch(/^(?:[\d-]+ \| .*\n)+$/);
   expect(await volumes()).toHaveLength(1);
   expect(await cli(["deployment", "remove", name, "--volumes"])).toContain("Removed: data-");
   expect(await volumes()).toEqual([]);

@@ -2,7 +2,7 @@
 import { fromSnakeCase } from "../../framework/alias.ts";
 import type { Served, Timer } from "../../framework/service.ts";
 import type { Rows } from "../../framework/tables.ts";
-import { type PortRange, requireFreeFronts } from "./front/fronts.ts";
+import { frontsOnReturn, type PortRange, requireFreeFronts } from "./front/fronts.ts";
 import { lookSoon, stop } from "./placement.ts";
 import { type DeploymentSpec, deploymentSpec, over, sameTemplate } from "./spec.ts";
 import {
@@ -114,8 +114,8 @@ export function scaled(c: Named & { readonly body: { readonly replicas: number }
 }
 
 /**
- * Runs a healthy version again, with the present number of replicas. Replicas of it that still run are kept. A tag
- * means the image that it meant then.
+ * Runs a healthy version again, with the present number of replicas and the fronts that were added since. Replicas of
+ * it that still run are kept. A tag means the image that it meant then.
  *
  * @param number the version's; null for the last healthy one before this
  */
@@ -129,9 +129,16 @@ export function rollBack(
   const { spec } = deployment;
   const former = formerIn(versionToRun(c, deployment, number));
   const back = { ...deployment, ...former, by: c.caller, changedMs: c.now, wasHealthy: true };
-  const wanted = specOf({ ...former.spec, replicas: spec.replicas }, c.refuse);
+  const { front, closed } = frontsOnReturn(spec, former.spec);
+  const kept = { replicas: spec.replicas, ...(front.length > 0 && { front }) };
+  const wanted = specOf({ ...former.spec, ...kept }, c.refuse);
   requireFreeFronts(c, deployment.name, wanted, frontPorts);
-  return run(c, { ...back, spec: wanted }, look);
+  const shown = run(c, { ...back, spec: wanted }, look);
+  for (const { at, port } of closed) {
+    const text = `the rollback closed the front ${at}: this version has no port ${port}`;
+    note(c, deployment.name, { text });
+  }
+  return { ...shown, closedFronts: closed };
 }
 
 function versionToRun(c: Asking, deployment: Deployment, number: string | null): Former {

@@ -98,6 +98,21 @@ test("a rollback takes no port that another deployment has by now, and a plan sa
   expect(await call("POST /api/v1/deployments/:name/plan", serving(80))).toMatchObject(refused);
 });
 
+test.each([
+  ["stays", { ...serving(80), env: { A: "1" } }, [9_000, 9_001], []],
+  ["is closed and named if that version lacks its port", serving(81), [9_000], [9_001]],
+])("in a rollback, a front that was added later %s", async (_, update, open, closed) => {
+  const { call, become } = await startWeb();
+  await become("healthy");
+  const added = { port: update.ports[0]?.port, at: 9_001 };
+  await call("PUT /api/v1/deployments/:name", { ...update, front: [...update.front, added] });
+  const { body } = await call("POST /api/v1/deployments/:name/rollback");
+  expect(body.spec.front).toEqual(open.map((at) => ({ port: 80, at })));
+  expect(body.closedFronts).toEqual(closed.map((at) => ({ port: 81, at })));
+  const events = JSON.stringify((await call("GET /api/v1/deployments/:name/events")).body);
+  expect(events.match(/(?<=closed the front )\d+/g)?.map(Number) ?? []).toEqual(closed);
+});
+
 test("members without FRONT_PORTS say that a front needs it", async () => {
   const { status, body } = await createFleet().call("POST /deploy", serving(80));
   expect([status, body.detail]).toEqual([409, expect.stringContaining("FRONT_PORTS=9000-9009")]);

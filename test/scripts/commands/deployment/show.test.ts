@@ -36,3 +36,18 @@ test.each([
   const shown = { name: "web", image: "web:3", waiting: null, replicas: [], spec };
   expect(textOf(shown as unknown as Shown)).toContain(line);
 });
+
+test("fronts, the deployments that it uses, and the room of its volumes are shown", () => {
+  const volumes = [{ name: "data", path: "/data" }];
+  const spec = { command: [], front: [{ at: 9_000, port: 80 }], uses: ["api"], volumes };
+  const shown = { name: "web", image: "web:3", waiting: null, replicas: [], spec };
+  expect(
+    textOf(shown as unknown as Shown)
+      .split("\n")
+      .slice(3),
+  ).toEqual([
+    "front: port 9000 of every member leads to port 80",
+    "uses: the fronts of api, at api.cluster",
+    "volume: data at /data, limited only by its member's disk",
+  ]);
+});

@@ -59,6 +59,17 @@ export function routesTo({ backends }: Front, nth: number): readonly Route[] {
   return [...routes.slice(first), ...routes.slice(0, first)];
 }
 
+/**
+ * The fronts after a rollback. Clients rely on those that were added since, so they stay.
+ *
+ * @returns `closed`: those that cannot stay, because the former version lacks their port
+ */
+export function frontsOnReturn(present: DeploymentSpec, { front = [], ports }: DeploymentSpec) {
+  const added = (present.front ?? []).filter(({ at }) => !front.some((its) => its.at === at));
+  const served = added.filter(({ port }) => ports.some((its) => its.port === port));
+  return { front: [...front, ...served], closed: added.filter((each) => !served.includes(each)) };
+}
+
 /** Refuses a specification whose ports the members cannot give it. @param range null without FRONT_PORTS */
 export function requireFreeFronts(
   c: Pick<DeploymentCall, "deployments" | "refuse">,
@@ -68,7 +79,8 @@ export function requireFreeFronts(
 ): void {
   if (range === null) {
     if (front.length + uses.length === 0) return;
-    const detail = "front and uses need members with FRONT_PORTS, such as FRONT_PORTS=9000-9009";
+    const detail =
+      "front and uses need members with FRONT_PORTS, such as FRONT_PORTS=9000-9009, or compose/fronts.yaml";
     c.refuse(409, "front.off", { detail });
   }
   const allowed = `the members' FRONT_PORTS, ${range.first} to ${range.last}`;

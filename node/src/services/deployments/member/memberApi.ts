@@ -184,9 +184,9 @@ export async function answerOf(
 async function askEngine(host: WorkloadHost, wanted: Exclude<Question, { nonce: string }>) {
   if ("usage" in wanted) return JSON.stringify(await usageAt(host, wanted.usage));
   const container = await findContainer(host, "logs" in wanted ? wanted.logs : wanted.output);
+  if ("output" in wanted) return JSON.stringify(await outputOf(host, container, wanted));
   if (container === null) throw new Error("there is no container yet, or none any more");
-  if ("logs" in wanted) return logsOf(host, container.id, wanted.tail);
-  return JSON.stringify(await outputOf(host, container.id, wanted));
+  return logsOf(host, container.id, wanted.tail);
 }
 
 async function runsOn(workloadHost: WorkloadHost): Promise<readonly object[]> {

@@ -1,6 +1,7 @@
 /** Reads a container's output piece by piece, for clients that follow it. */
-import type { WorkloadHost } from "./containers.ts";
+import type { Container, WorkloadHost } from "./containers.ts";
 import { framesOf } from "./engine.ts";
+import { unless } from "./networks.ts";
 
 export type Output = {
   readonly text: string;
@@ -11,15 +12,21 @@ export type Output = {
 /** An engine's times have nine decimals, so they can be compared as texts. */
 export const timeShape = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{9}Z$/;
 
-/** @param tail at most so many lines, the last ones @param after only lines that were printed later */
+/**
+ * A container that is not made yet, or is being removed, has no new lines. That is no fault: each update has both.
+ *
+ * @param tail at most so many lines, the last ones @param after only lines that were printed later
+ */
 export async function outputOf(
   { engine }: Pick<WorkloadHost, "engine">,
-  id: string,
+  container: Pick<Container, "id"> | null,
   { tail, after }: { readonly tail: number; readonly after: string | null },
 ): Promise<Output> {
   const since = after === null ? "0" : `${Math.floor(Date.parse(after) / 1_000)}`;
   const query = { stdout: "1", stderr: "1", timestamps: "1", tail: String(tail), since };
-  const frames = framesOf(await engine.bytes("GET", `/containers/${id}/logs`, { query }));
+  const logs = (id: string) => engine.bytes("GET", `/containers/${id}/logs`, { query });
+  const bytes = container && (await logs(container.id).catch(unless(404, 409)));
+  const frames = bytes === null ? [] : framesOf(bytes);
   const texts: Buffer[] = [];
   let until = after;
   for (const frame of frames) {
