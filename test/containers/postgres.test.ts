@@ -3,7 +3,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import pg from "pg";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { runScript } from "../scripts/commands/start/command.ts";
-import { openProject, type Project } from "./project.ts";
+import { docker, openProject, type Project } from "./project.ts";
 
 const machines = [1, 2, 3] as const;
 const patience = { timeout: 180_000, interval: 250 };
@@ -96,7 +96,7 @@ function standbyAndRows(machine: number): Promise<string> {
 }
 
 async function inDatabase(machine: number, ...command: readonly string[]): Promise<string> {
-  return (await project.compose("exec", "-T", `database${machine}`, ...command)).trim();
+  return (await docker(["exec", `${project.name}-database${machine}-1`, ...command])).trim();
 }
 
 /** The first column of the answer, asked from here at the machine's published port. */
