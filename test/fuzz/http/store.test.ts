@@ -1,4 +1,5 @@
 /** The store with malicious clients: others are served, and their watches miss nothing. */
+import { once } from "node:events";
 import { type ClientHttp2Session, type ClientHttp2Stream, connect } from "node:http2";
 import { connect as connectSocket, createServer } from "node:net";
 import { text } from "node:stream/consumers";
@@ -16,6 +17,7 @@ import { calls } from "../../../node/src/http/etcd/api.ts";
 import { paths } from "../../../node/src/http/etcd/gateway.ts";
 import { toJson } from "../../../node/src/http/etcd/json.ts";
 import { streams } from "../../../node/src/http/etcd/streams.ts";
+import { httpLimits } from "../../../node/src/http/server.ts";
 import { bytesOf } from "../../../node/src/store/bytes.ts";
 import { loneStore } from "../../support/loneStore.ts";
 import { change, changes, harm, harms } from "../support/harm.ts";
@@ -25,7 +27,8 @@ import { inTime, startTarget } from "./target.ts";
 
 let target: Awaited<ReturnType<typeof startTarget>>;
 beforeAll(async () => {
-  target = await startTarget(null, { store: loneStore() });
+  // A node's own limits: these clients hold the shared thread for so long that short ones would refuse their greetings.
+  target = await startTarget(null, { store: loneStore() }, httpLimits);
 });
 afterAll(() => target.close());
 
@@ -123,6 +126,7 @@ test("frames of HTTP/2 that are broken end their own connection, and no other", 
   const beside = connect(`http://127.0.0.1:${target.port}`);
   onTestFinished(() => beside.destroy());
   const watcher = watch(beside);
+  await watcher.created;
   const broken = fc.array(harms, { minLength: 1, maxLength: 4 });
   await fc.assert(
     fc.asyncProperty(fc.array(broken, { minLength: 1, maxLength: 20 }), async (all) => {
@@ -150,6 +154,7 @@ const everything = create(watchCreateRequest, { key: bytesOf("\0"), range_end: b
 function watch(session: ClientHttp2Session) {
   const stream = open(session, "etcdserverpb.Watch/Watch");
   const seen: string[] = [];
+  const created = once(stream, "data");
   let pending = Buffer.alloc(0);
   stream.on("data", (piece: Buffer) => {
     pending = Buffer.concat([pending, piece]);
@@ -161,7 +166,7 @@ function watch(session: ClientHttp2Session) {
     }
   });
   say(stream, { create_request: everything });
-  return { keys: (): readonly string[] => seen };
+  return { created, keys: (): readonly string[] => seen };
 }
 
 test("watches that come and go in thousands, or never read, keep nothing from the others", async () => {
@@ -172,6 +177,7 @@ test("watches that come and go in thousands, or never read, keep nothing from th
   const [first, ...others] = sessions;
   if (first === undefined) return;
   const watcher = watch(first);
+  await watcher.created;
   await put("storm/begins");
   await expect.poll(() => watcher.keys(), { timeout: 5_000 }).toContain("storm/begins");
   for (const [nth, session] of others.entries()) {

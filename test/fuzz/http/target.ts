@@ -6,11 +6,15 @@ import type { Service } from "../../../node/src/runtime/service.ts";
 import { type Asked, fixture } from "../../node/http/fixture.ts";
 
 /** Short limits, so that unfinished requests end soon. */
-const limits = { ...httpLimits, headersMs: 150, requestMs: 200, keepAliveMs: 200, checkMs: 25 };
+const hasty = { ...httpLimits, headersMs: 150, requestMs: 200, keepAliveMs: 200, checkMs: 25 };
 
 const triesMax = 5;
 
-export async function startTarget(tls: ServerTls | null = null, overrides: Partial<Service> = {}) {
+export async function startTarget(
+  tls: ServerTls | null = null,
+  overrides: Partial<Service> = {},
+  limits = hasty,
+) {
   const parts = fixture(overrides);
   const place = { host: "127.0.0.1", port: 0, tls };
   const server = await startHttp({ ...parts, ...place, drainMs: 500, limits });
