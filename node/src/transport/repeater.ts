@@ -76,7 +76,8 @@ export function createRepeater({
     return [...noted].flatMap(([key, { peerEndpoint, message }]) => {
       const target = targetOf(peerEndpoint);
       const heartbeat = { ...message, entries: [] };
-      const frame = encodeFrame({ kind: "message", message: heartbeat });
+      // A copy: with a view, the other thread would get the whole pool of buffers behind it each time.
+      const frame = new Uint8Array(encodeFrame({ kind: "message", message: heartbeat }));
       return target === null ? [] : [{ key, target, frame }];
     });
   }
