@@ -1,0 +1,121 @@
+import fc from "fast-check";
+import { beforeEach, expect, test, vi } from "vitest";
+import type { Append, Message } from "../../../node/src/consensus/message.ts";
+import { origin } from "../../../node/src/consensus/state/log.ts";
+import { createOutbox, holdMs, sameAckMs, unheldMax } from "../../../node/src/runtime/outbox.ts";
+import {
+  ackOf,
+  appendOf,
+  bootOf,
+  chain,
+  command,
+  lastOf,
+  reportOf,
+  rosterOfBoots,
+  viewOf,
+} from "../consensus/support.ts";
+
+const [leader, follower] = [bootOf(0), bootOf(1)];
+const view = viewOf(rosterOfBoots([leader, follower]), 1, leader);
+const entries = chain(Array.from({ length: 2_000 }, () => [1, command(7)] as const));
+const positionAt = (index: number) =>
+  index === 0 ? origin : lastOf(entries.slice(index - 1, index));
+
+const entry = (index: number): Append =>
+  appendOf(view, {
+    previous: positionAt(index - 1),
+    entries: entries.slice(index - 1, index),
+    commitIndex: index - 1,
+  });
+const commit = (index: number, round = 0): Append =>
+  appendOf(view, { previous: positionAt(index), commitIndex: index, round });
+
+function open() {
+  const sent: Message[] = [];
+  const outbox = createOutbox((_, message) => sent.push(message), Date.now);
+  const send = (...messages: readonly Message[]) => {
+    for (const message of messages) outbox.send(follower, message);
+  };
+  return { sent, outbox, send };
+}
+
+beforeEach(() => void vi.useFakeTimers());
+
+test("the next entry announces the commit of the last, and the very last is announced alone", () => {
+  const { sent, send } = open();
+  send(entry(1), commit(1), entry(2), commit(2));
+  expect(sent).toEqual([entry(1), entry(2)]);
+  vi.advanceTimersByTime(holdMs);
+  expect(sent).toEqual([entry(1), entry(2), commit(2)]);
+});
+
+test("commits of writes that are far apart hardly ever wait", () => {
+  const { sent, send } = open();
+  const waited = entries.filter(({ index }) => {
+    send(entry(index), commit(index));
+    const isHeld = sent.length < 2 * index;
+    vi.advanceTimersByTime(holdMs);
+    return isHeld;
+  });
+  expect(sent).toHaveLength(2 * entries.length);
+  expect(waited.filter(({ index }) => index > 1_000).length).toBeLessThan(1 + 1_000 / unheldMax);
+});
+
+test("a round of confirmation never waits", () => {
+  const { sent, send } = open();
+  send(entry(1), commit(1, 1));
+  expect(sent).toEqual([entry(1), commit(1, 1)]);
+});
+
+test("what waits leaves before another message, another boot's, or the end", () => {
+  const [first, second, third] = [open(), open(), open()];
+  for (const { send } of [first, second, third]) send(entry(1), commit(1));
+  first.send(reportOf(1));
+  expect(first.sent).toEqual([entry(1), commit(1), reportOf(1)]);
+  second.outbox.send(bootOf(1, 2), entry(2));
+  expect(second.sent).toEqual([entry(1), commit(1), entry(2)]);
+  third.outbox.flush();
+  vi.advanceTimersByTime(holdMs);
+  expect(third.sent).toEqual([entry(1), commit(1)]);
+});
+
+test("an ack is repeated for a heartbeat or a new round, and not just after itself", () => {
+  const { sent, send } = open();
+  const ack = ackOf(1, positionAt(1));
+  const confirming = { ...ack, round: 1 };
+  send(ack, ack, confirming, confirming);
+  vi.advanceTimersByTime(sameAckMs);
+  send(confirming);
+  expect(sent).toEqual([ack, confirming, confirming]);
+});
+
+test("in any order, only announcements are left out, and the follower learns the last commit", () => {
+  const steps = fc.array(fc.constantFrom("entry", "commit", "round", "report", "wait"));
+  const property = fc.property(steps, (drawn) => {
+    const { sent, send } = open();
+    const given: Message[] = [];
+    let [index, round] = [0, 0];
+    for (const step of drawn) {
+      if (step === "wait") {
+        vi.advanceTimersByTime(1);
+        continue;
+      }
+      if (step === "entry") index += 1;
+      if (step === "round") round += 1;
+      const append = step === "entry" ? { ...entry(index), round } : commit(index, round);
+      const message = step === "report" ? reportOf(1) : append;
+      given.push(message);
+      send(message);
+    }
+    vi.advanceTimersByTime(holdMs);
+    expect(sent).toEqual(given.filter((message) => sent.includes(message)));
+    for (const [at, message] of given.entries()) {
+      if (sent.includes(message)) continue;
+      expect(message).toMatchObject({ kind: "append", entries: [] });
+      const { commitIndex, round: itsRound } = message as Append;
+      expect(given[at + 1]).toMatchObject({ commitIndex, round: itsRound });
+      expect(sent).toContain(given[at + 1]);
+    }
+  });
+  fc.assert(property, { seed: 1, numRuns: 300 });
+});
