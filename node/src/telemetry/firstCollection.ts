@@ -6,10 +6,12 @@
  * which the next burst of calls would have to make again.
  */
 import { Session } from "node:inspector/promises";
+import { getHeapSpaceStatistics } from "node:v8";
 
 export type Load = {
   /** Since the process started. */
   readonly cpuMs: number;
+  /** Without the young space, which is mostly garbage. */
   readonly heapBytes: number;
   /** null if it is not measured yet. */
   readonly loopDelayMs: number | null;
@@ -39,7 +41,10 @@ export function collectAtFirstRest(load: () => Load, collect = collectAll): void
 
 export function loadOfProcess(loopDelayMs: number | null): Load {
   const { user, system } = process.cpuUsage();
-  return { cpuMs: (user + system) / 1_000, heapBytes: process.memoryUsage().heapUsed, loopDelayMs };
+  const heapBytes = getHeapSpaceStatistics()
+    .filter(({ space_name: name }) => name !== "new_space")
+    .reduce((sum, { space_used_size: bytes }) => sum + bytes, 0);
+  return { cpuMs: (user + system) / 1_000, heapBytes, loopDelayMs };
 }
 
 /** The inspector needs no flag for this, and opens no port. */

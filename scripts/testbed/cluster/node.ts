@@ -24,13 +24,13 @@ export type NodeOptions = ServedBy & {
 export const replacedExitCode = 75;
 
 /**
- * Few objects are young. Measured: 4 saves 7 MB of an idle node and costs a tenth of the writes, 16 takes 11 MB more
- * for another tenth at 256 connections, and gains nothing below.
+ * The young space grows only under load. With 32 MiB most objects of a call have died before it is collected, and a put
+ * costs a sixth less than with 8.
  *
  * V8 marks live objects in many small tasks, and Node runs all of them in one turn of the event loop: 190 ms of CPU
  * with a million keys, and 28 without these tasks.
  */
-const nodeFlags = ["--max-semi-space-size=8", "--no-incremental-marking-task"];
+const nodeFlags = ["--max-semi-space-size=32", "--no-incremental-marking-task"];
 
 const healthTimeoutMs = 2_000;
 const problemSchema = z.object({ detail: z.string() });

@@ -15,4 +15,4 @@ USER node
 ENV DATA_DIR=/data SERVICES=/app/service.ts NODE_DISABLE_COMPILE_CACHE=1
 # The compose files of dstack-cluster start node/src/main.js in the working directory.
 WORKDIR /app/node_modules/dstack-cluster/dist
-CMD ["node", "--max-semi-space-size=8", "--no-incremental-marking-task", "node/src/main.js"]
+CMD ["node", "--max-semi-space-size=32", "--no-incremental-marking-task", "node/src/main.js"]
