@@ -119,11 +119,8 @@ export async function postFunded(
     await untilKnown(market, id);
     await bring(parts, id, files);
     const { size } = files;
-    say(
-      size === 1
-        ? "1 file is kept by the members, by its CID"
-        : `${size} files are kept by the members, by their CIDs`,
-    );
+    if (size === 1) say("1 file is kept by the members, by its CID");
+    if (size > 1) say(`${size} files are kept by the members, by their CIDs`);
     await market.ask("POST /api/v1/jobs/:id/description", { params: { id }, body: body });
   } catch (error) {
     const wayOut = `"job cancel ${id}" calls it off`;
