@@ -19,3 +19,11 @@ test("the unit starts the node's program, and not again after an exit that needs
     exitInvariant,
   ]);
 });
+
+test("the node's files are in the folders that systemd lets it write, and no core dump is", () => {
+  expect(setting("Environment")).toEqual([
+    `DATA_DIR=/var/lib/${setting("StateDirectory")}`,
+    `NODE_COMPILE_CACHE=/var/cache/${setting("CacheDirectory")}`,
+  ]);
+  expect(setting("LimitCORE")).toEqual(["0"]);
+});
