@@ -6,8 +6,9 @@ import type { FormerRecord } from "../../commands/carryOut.ts";
 import type { Request } from "../../commands/request.ts";
 import { type Command, requestFor } from "../../framework/command.ts";
 import { fromUtf8, toUtf8 } from "../../store/utf8.ts";
-import { counter } from "./index.ts";
 
+/** By its name alone, so that the service is not loaded while it is switched off. */
+const counter = { name: "counter" };
 const { service } = requestFor(counter, ["timer", ""], { caller: null, idempotencyKey: null });
 
 /** @param leader the URL of this node, which carries out the repeated request */
