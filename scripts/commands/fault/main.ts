@@ -3,7 +3,7 @@ import { exitCodes, type Result } from "../../lib/command.ts";
 import { elapsed } from "../../lib/elapsed.ts";
 import { say } from "../../lib/terminal.ts";
 import { becomes } from "../../lib/wait.ts";
-import type { Observation } from "../../testbed/observation.ts";
+import { type Observation, observeNode } from "../../testbed/observation.ts";
 import { carryOut } from "./carryOut.ts";
 import { parseFaultOptions } from "./cli.ts";
 import { openCluster } from "./open.ts";
@@ -45,6 +45,9 @@ export async function main(args: readonly string[]): Promise<Result> {
   return { exitCode, document: { ...seen, settledMs }, text: `${text}\n${settled}` };
 }
 
+/** A look at containers starts four programs. Between two looks only the nodes are asked, until they seem settled. */
+const lookEveryMs = 1_000;
+
 /** @returns what was seen last, and what was still missing then */
 async function reaction(
   look: () => Promise<Observation>,
@@ -53,8 +56,14 @@ async function reaction(
 ) {
   let after = await look();
   let missing = await missingFrom(after);
+  let lookedMs = performance.now();
   await becomes(async () => {
+    if (performance.now() - lookedMs < lookEveryMs) {
+      const nodes = await Promise.all(after.nodes.map(observeNode));
+      if ((await missingFrom({ ...after, nodes })) !== null) return false;
+    }
     after = await look();
+    lookedMs = performance.now();
     missing = await missingFrom(after);
     return missing === null;
   }, timeoutMs);
