@@ -5,14 +5,13 @@ import { createClient } from "../../node/client/index.ts";
 import type { counter } from "../../node/src/services/counter/index.ts";
 import type { flags } from "../../node/src/services/flags/index.ts";
 import { rosterOf, verifyProof, verifyReceipt } from "../../scripts/commands/receipt/library.ts";
-import { getJson, type Status } from "../support/clients.ts";
-import { useCluster } from "../support/cluster.ts";
+import { leaderPosition, useCluster } from "../support/cluster.ts";
 import { noBrowser, openPage } from "./browser.ts";
 
 const cluster = useCluster();
 
 test("a leader killed between a command and its answer: it counts once, and the first answer comes", async () => {
-  const leader = await leaderPosition();
+  const leader = await leaderPosition(cluster);
   const before = await counterAt(leader).call("GET /counter");
   let lost: unknown = null;
   const fetchOnce: typeof fetch = async (url, init) => {
@@ -33,7 +32,7 @@ test("a leader killed between a command and its answer: it counts once, and the 
 });
 
 test("a watch tells each change once and in order, while its member is killed", async () => {
-  const leader = await leaderPosition();
+  const leader = await leaderPosition(cluster);
   const client = flagsAt(leader);
   const names = Array.from({ length: 60 }, (_, at) => `flag-${at}`);
   const watch = client.watch("GET /flags");
@@ -100,8 +99,3 @@ const urlOf = (position: number): string => cluster.nodes[position]?.url ?? "";
 const clientAt = (position: number) => createClient({ members: [urlOf(position)] });
 const counterAt = (position: number) => clientAt(position).service<typeof counter>();
 const flagsAt = (position: number) => clientAt(position).service<typeof flags>();
-
-async function leaderPosition(): Promise<number> {
-  const { leader } = await getJson<Status>(`${urlOf(0)}/status`);
-  return cluster.nodes.findIndex(({ url }) => url === leader?.endpoint);
-}

@@ -9,7 +9,7 @@ import {
   type Status,
   startLoad,
 } from "../support/clients.ts";
-import { useCluster } from "../support/cluster.ts";
+import { leaderPosition, useCluster } from "../support/cluster.ts";
 
 const cluster = useCluster();
 const urls = () => cluster.nodes.map(({ url }) => url);
@@ -39,7 +39,7 @@ test("after kill -9 of the leader under load nothing is lost and nothing applied
   const { term } = await status(0);
   const load = startLoad(urls(), 8);
   await acknowledges(load, 50);
-  const leader = await leaderPosition();
+  const leader = await leaderPosition(cluster);
   await cluster.kill(leader, "SIGKILL");
   await acknowledges(load, 50);
   await expectCount(load, before);
@@ -67,7 +67,7 @@ test("the cluster writes on while the chain is stopped, and says why it cannot b
 
 test("a follower that was stopped for 10 s catches up", async () => {
   const before = await read(0);
-  const leader = await leaderPosition();
+  const leader = await leaderPosition(cluster);
   const follower = positions.find((position) => position !== leader) ?? 0;
   const others = urls().filter((_, position) => position !== follower);
   await cluster.kill(follower, "SIGSTOP");
@@ -91,30 +91,6 @@ const url = (position: number): string => cluster.nodes[position]?.url ?? "";
 const read = (position: number) => getJson<Counter>(`${url(position)}/counter`);
 const status = (position: number) => getJson<Status>(`${url(position)}/status`);
 
-async function leaderPosition(): Promise<number> {
-  let found = -1;
-  await expect
-    .poll(
-      async () => {
-        const roles = await Promise.all(positions.map(roleOf));
-        found = roles.indexOf("leader");
-        return found;
-      },
-      { timeout: 60_000 },
-    )
-    .toBeGreaterThanOrEqual(0);
-  return found;
-}
-
-/** A node that does not run has no role. */
-async function roleOf(position: number): Promise<string | null> {
-  try {
-    return (await status(position)).role;
-  } catch {
-    return null;
-  }
-}
-
 /** Waits until `more` calls have been acknowledged from here on. */
 async function acknowledges(load: Load, more: number): Promise<void> {
   const target = load.acknowledged() + more;
@@ -126,12 +102,12 @@ async function expectCount(load: Load, before: Counter): Promise<void> {
   const values = acknowledged.map(({ value }) => value).sort((a, b) => a - b);
   const each = acknowledged.map((_, offset) => before.value + 1 + offset);
   expect(values).toEqual(each);
-  const reader = await leaderPosition();
+  const reader = await leaderPosition(cluster);
   expect((await read(reader)).value).toBe(before.value + acknowledged.length);
 }
 
 async function catchesUp(position: number): Promise<void> {
-  const leader = await status(await leaderPosition());
+  const leader = await status(await leaderPosition(cluster));
   await expect
     .poll(async () => (await status(position)).appliedIndex, { timeout: 60_000 })
     .toBeGreaterThanOrEqual(leader.commitIndex);

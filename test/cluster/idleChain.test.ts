@@ -2,17 +2,12 @@
 
 import { test } from "vitest";
 import { rpc } from "../support/anvil.ts";
-import { getJson, increment, type Status } from "../support/clients.ts";
-import { useCluster } from "../support/cluster.ts";
+import { increment } from "../support/clients.ts";
+import { leaderPosition, useCluster } from "../support/cluster.ts";
 
 const cluster = useCluster();
 
 const url = (position: number): string => cluster.nodes[position]?.url ?? "";
-
-async function leader(): Promise<number> {
-  const { leader } = await getJson<Status>(`${url(0)}/status`);
-  return cluster.nodes.findIndex((node) => node.url === leader?.endpoint);
-}
 
 /** As if there had been no transaction for this long: the next block is that much later than the last. */
 const idle = (seconds: number) => rpc(cluster.rpcUrl, "evm_increaseTime", [seconds]);
@@ -20,7 +15,7 @@ const idle = (seconds: number) => rpc(cluster.rpcUrl, "evm_increaseTime", [secon
 test.each(["a follower", "the leader"])(
   "%s that restarts after hours without a block serves at once",
   async (who) => {
-    const leading = await leader();
+    const leading = await leaderPosition(cluster);
     const restarted = who === "the leader" ? leading : (leading + 1) % 3;
     await idle(7_200);
     await cluster.kill(restarted, "SIGKILL");

@@ -2,11 +2,12 @@
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, beforeAll } from "vitest";
+import { afterAll, beforeAll, vi } from "vitest";
 import type { ClusterOptions } from "../../scripts/testbed/cluster/context.ts";
 import type { Cluster } from "../../scripts/testbed/cluster/handle.ts";
 import { startCluster } from "../../scripts/testbed/cluster/launch.ts";
 import { findBasePort } from "../../scripts/testbed/cluster/ports.ts";
+import { getJson, type Status } from "./clients.ts";
 
 type Options = Partial<ClusterOptions>;
 
@@ -38,4 +39,14 @@ export function useCluster(
       return Reflect.get(running, name);
     },
   });
+}
+
+/** Waits until a node says that it leads. */
+export function leaderPosition({ nodes }: Cluster): Promise<number> {
+  return vi.waitFor(async () => {
+    const asked = nodes.map(({ url }) => getJson<Status>(`${url}/status`).catch(() => null));
+    const position = (await Promise.all(asked)).findIndex((status) => status?.role === "leader");
+    if (position === -1) throw new Error("no node leads");
+    return position;
+  }, 60_000);
 }

@@ -1,11 +1,12 @@
 /** The soak program, for a few seconds: a complete run with restarts, and one that is ended early. */
-import { type ChildProcess, spawn } from "node:child_process";
+import type { ChildProcess } from "node:child_process";
 import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, expect, test } from "vitest";
 import { type Sample, seriesNames } from "../../../scripts/commands/soak/series.ts";
 import { becomes } from "../../../scripts/lib/wait.ts";
+import { launchScript } from "../../scripts/commands/start/command.ts";
 
 const timeoutMs = 300_000;
 const out = mkdtempSync(join(tmpdir(), "dstack-soak-"));
@@ -60,16 +61,7 @@ function samplesIn(directory: string): readonly Sample[] {
 }
 
 function soak(...options: readonly string[]) {
-  const child = spawn(process.execPath, ["scripts/main.ts", "soak", "--out", out, ...options]);
+  const { process: child, output, exited } = launchScript("soak", ["--out", out, ...options]);
   running = child;
-  let output = "";
-  const collect = (chunk: Buffer) => {
-    output += chunk.toString();
-  };
-  child.stdout.on("data", collect);
-  child.stderr.on("data", collect);
-  const ended = new Promise<{ readonly code: number | null; readonly output: string }>((resolve) =>
-    child.once("close", (code) => resolve({ code, output })),
-  );
-  return { child, ended };
+  return { child, ended: exited.then((code) => ({ code, output: output() })) };
 }

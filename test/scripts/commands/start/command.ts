@@ -12,7 +12,7 @@ import { findBasePort } from "../../../../scripts/testbed/cluster/ports.ts";
 import { readRecord } from "../../../../scripts/testbed/cluster/record.ts";
 import { temporaryDir } from "../../lib/program.ts";
 
-export type Script = "start" | "stop" | "join" | "leave" | "fault";
+export type Script = "start" | "stop" | "join" | "leave" | "fault" | "soak";
 export type Place = { readonly dataDir: string; readonly basePort: number };
 export type Running = {
   readonly process: ChildProcess;
