@@ -25,6 +25,8 @@ export async function watchOwnProof(own: OwnProof): Promise<void> {
   let lastReason: string | null = "";
   while (!signal.aborted) {
     const { problem, fault } = await judge(own);
+    // A stop ends the verification, which says nothing about the proof.
+    if (signal.aborted) return;
     own.tell(problem);
     if (problem === null && lastReason !== null) log.info({}, "this boot's own proof is accepted");
     if (problem !== null && problem !== lastReason) log.error({ fault }, `own proof ${problem}`);

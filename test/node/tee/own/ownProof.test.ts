@@ -49,3 +49,21 @@ test("a node whose lists change later says so then", async () => {
   const { lines } = await watch(null, null, refusal);
   expect(lines.map(({ level }) => level)).toEqual(["info", "error"]);
 });
+
+test("a verification that a stop ends is no problem", async () => {
+  const ending = new AbortController();
+  const { log, lines } = recordingLog();
+  const tell = vi.fn();
+  await watchOwnProof({
+    prove: () => Promise.resolve(goodEvidence.proof),
+    verify() {
+      ending.abort();
+      return Promise.reject(new Error("the node is stopping"));
+    },
+    tell,
+    log,
+    everyMs: 1,
+    signal: ending.signal,
+  });
+  expect([lines, tell.mock.calls]).toEqual([[], []]);
+});
