@@ -26,7 +26,7 @@ const text = z.string().optional();
 const amount = z.number().positive().optional();
 /** In wei. Larger numbers than JavaScript's arrive here as their digits. */
 const reward = z
-  .union([z.int().min(0), z.string().regex(/^\d{1,78}$/)], "expected a whole number of wei")
+  .union([z.int().min(0), z.string().regex(/^\d{1,77}$/)], "expected a whole number of wei")
   .transform(BigInt)
   .optional();
 /** Python writes times in UTC without a zone. */

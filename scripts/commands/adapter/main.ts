@@ -1,4 +1,5 @@
 /** `adapter`: serves an unchanged client of an earlier system, with its owner's key. */
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { exitCodes, type Result } from "../../lib/command.ts";
 import { stopRequested } from "../../lib/stopRequested.ts";
 import { say } from "../../lib/terminal.ts";
@@ -9,6 +10,7 @@ import { settleEarnings } from "../work/earnings.ts";
 import { withBudget } from "./budget.ts";
 import { type AdapterOptions, command } from "./cli.ts";
 import { keepLeases } from "./leases.ts";
+import { paymentsBy, sayHalfPosted } from "./payments.ts";
 import { createServer } from "./server.ts";
 import { writesOf } from "./writes.ts";
 
@@ -21,23 +23,30 @@ export async function main(args: readonly string[]): Promise<Result> {
 
 export async function openAdapter(options: AdapterOptions, say: (sentence: string) => void) {
   const opened = await openJobs(options);
-  const parts = { ...opened, account: withBudget(opened.account, options.budget ?? 0n) };
-  const ending = new AbortController();
+  const [stopping, ending] = [new AbortController(), new AbortController()];
+  const account = withBudget(opened.account, options.budget ?? 0n, stopping.signal);
+  const parts = { ...opened, account };
+  const payments = paymentsBy(account, say);
   const leases = keepLeases(parts.market, say, ending.signal);
   const server = createServer({
     ...options,
     members: options.cluster ?? localMembers(options.dataDir),
     address: parts.market.address,
-    writes: writesOf({ parts, program: options, leases, say }),
+    writes: writesOf({ parts, program: options, leases, payments, say }),
     onPoll: leases.showPresence,
     ending: ending.signal,
   });
+  await sayHalfPosted(parts.market, say);
   await listen(server, options.port);
   const settling = settleEarnings({ ...parts, say }, ending.signal);
   return {
     url: `http://${host}:${options.port}`,
     address: parts.market.address,
     async close(): Promise<void> {
+      stopping.abort();
+      await payments.finish();
+      // Their answers go out before the connections are closed.
+      await nextTurn();
       ending.abort();
       await settling;
     },

@@ -50,7 +50,8 @@ export function createServer(options: ServerOptions): Server {
     const [method = "", path = ""] = route.split(" ");
     app.on(method, path, async ({ req }) => {
       const given = { ...req.query(), ...fieldsIn(await readBody(req.raw, bodyBytesMax)) };
-      return Response.json(earlierAnswer(req.path, await write(given, req.param("id") ?? "")));
+      const answer = await write(given, req.param("id") ?? "", req.header("idempotency-key"));
+      return Response.json(earlierAnswer(req.path, answer));
     });
   }
   app.get("/api/v1/jobs/available", (context) => available(options, context));
@@ -160,7 +161,7 @@ async function passOn(
   const asked =
     req.method === "POST" ? { method: "POST", body: await readBody(req.raw, bodyBytesMax) } : {};
   const failures: string[] = [];
-  for (const member of members) {
+  for (const [at, member] of members.entries()) {
     // Only the wait for the headers is limited: a stream or a file may take longer.
     const late = new AbortController();
     const timer = setTimeout(() => late.abort(new Error("no answer in time")), answerMsMax);
@@ -170,6 +171,12 @@ async function passOn(
       .finally(() => clearTimeout(timer));
     if (response === undefined) continue;
     const { status, ok } = response;
+    // A member that is cut off says so, while the others serve.
+    if (status === 503 && at < members.length - 1) {
+      failures.push(`${member}: status 503`);
+      await response.body?.cancel();
+      continue;
+    }
     const type = response.headers.get("content-type") ?? "application/octet-stream";
     if (!type.includes("json") || !isEarlierPath(req.path)) {
       return new Response(response.body, { status, headers: { "content-type": type } });

@@ -1,22 +1,22 @@
 /** The writes of earlier systems, each as the signed calls that it stands for. Nothing else is signed. */
 import type { z } from "zod";
-import { RefusedError } from "../../../node/client/errors.ts";
 import type { viewOf } from "../../../node/src/services/jobs/views.ts";
-import { UsageError } from "../../lib/command.ts";
 import { type Parts, postFunded } from "../job/post.ts";
 import type { Market } from "../work/market.ts";
 import type { Program } from "./cli.ts";
 import * as fields from "./fields.ts";
 import { type Change, cidsOf, type Fields, hardwareOf, read, refuse } from "./fields.ts";
 import type { Leases } from "./leases.ts";
+import type { Payments } from "./payments.ts";
 
-/** @param id the path's parameter, if it has one */
-export type Write = (given: Fields, id: string) => Promise<object>;
+/** @param id the path's parameter, if it has one @param key the call's `Idempotency-Key` */
+export type Write = (given: Fields, id: string, key?: string) => Promise<object>;
 
 type Adapter = {
   readonly parts: Parts;
   readonly program: Program;
   readonly leases: Pick<Leases, "renew">;
+  readonly payments: Pick<Payments, "once">;
   readonly say: (sentence: string) => void;
 };
 type Job = ReturnType<typeof viewOf>;
@@ -47,12 +47,12 @@ export function writesOf(adapter: Adapter): Readonly<Record<string, Write>> {
 /** Those clients send null for a field without a value. */
 function write<Schema extends z.ZodObject>(
   schema: Schema,
-  run: (given: z.output<Schema>, id: string) => Promise<object>,
+  run: (given: z.output<Schema>, id: string, key?: string) => Promise<object>,
 ): Write {
-  return async (given, id) => {
+  return async (given, id, key) => {
     const sent = Object.entries(given).filter(([, value]) => value !== null);
     const ignored = sent.flatMap(([name]) => (Object.hasOwn(schema.shape, name) ? [] : name));
-    const answer = await run(read(schema, Object.fromEntries(sent)), id);
+    const answer = await run(read(schema, Object.fromEntries(sent)), id, key);
     return { ...answer, success: true, ...(ignored.length > 0 && { ignored }) };
   };
 }
@@ -110,11 +110,9 @@ function workerWrites({ parts: { market }, program }: Adapter): Readonly<Record<
   };
 }
 
-function poster({ parts, program: { image, module }, say }: Adapter): Write {
+function poster({ parts, program: { image, module }, payments, say }: Adapter): Write {
   const { market } = parts;
-  /** The clients' own numbers of jobs. A client that repeats a slow call must not pay twice. */
-  const numbers = new Set<number>();
-  return write(fields.job, async (given) => {
+  return write(fields.job, async (given, _id, key) => {
     requireOwn(market, "creator_address", given.creator_address);
     if (image === undefined && module === undefined) {
       refuse(
@@ -140,19 +138,16 @@ function poster({ parts, program: { image, module }, say }: Adapter): Write {
     };
     const reward = given.reward_amount ?? given.reward ?? 0n;
     if (reward === 0n) return await market.speak("POST /api/v1/jobs", body);
-    const { chain_job_id: number } = given;
-    if (number !== undefined && numbers.has(number)) {
-      refuse(409, "job.exists", `chain_job_id: ${number} was posted already: expected a new one`);
-    }
-    if (number !== undefined) numbers.add(number);
-    const { id } = await postFunded(parts, { body, reward, files: new Map() }, say).catch(
-      (error: Error) => {
-        const isUnpaid = error instanceof RefusedError || error instanceof UsageError;
-        if (isUnpaid && number !== undefined) numbers.delete(number);
-        throw error;
-      },
-    );
-    return await jobAt(market, id);
+    const names = [
+      ...(given.chain_job_id === undefined ? [] : [`chain_job_id ${given.chain_job_id}`]),
+      ...(key === undefined ? [] : [`Idempotency-Key ${key}`]),
+    ];
+    const funded = { body, reward, files: new Map() };
+    return await payments.once(names, async (account) => {
+      const { id } = await postFunded({ ...parts, account }, funded, say);
+      // An error would have the client pay again.
+      return await jobAt(market, id).catch(() => ({ id, jobId: id }));
+    });
   });
 }
 

@@ -7,6 +7,7 @@ import { WebSocket, WebSocketServer } from "ws";
 import { withBudget } from "../../../scripts/commands/adapter/budget.ts";
 import { refuse } from "../../../scripts/commands/adapter/fields.ts";
 import { keepLeases } from "../../../scripts/commands/adapter/leases.ts";
+import { paymentsBy, sayHalfPosted } from "../../../scripts/commands/adapter/payments.ts";
 import { createServer } from "../../../scripts/commands/adapter/server.ts";
 
 const frontend = "http://localhost:3000";
@@ -16,20 +17,22 @@ async function portOf(server: Server): Promise<number> {
   return (server.address() as AddressInfo).port;
 }
 
-async function serve() {
+async function serve({ isFirstCutOff = false } = {}) {
   const [written, passedOn]: [unknown[], unknown[]] = [[], []];
   const member = createHttpServer(({ url, headers }, response) => {
     passedOn.push([url, headers.authorization]);
     response.setHeader("content-type", "application/json").end('[{"image":"a"},{"image":"b"}]');
   });
   new WebSocketServer({ server: member }).on("connection", (client) => client.send('{"atMs":1}'));
+  const cutOff = createHttpServer((_request, response) => response.writeHead(503).end());
   const ending = new AbortController();
   onTestFinished(() => {
     ending.abort();
-    member.close().closeAllConnections();
+    for (const server of [member, cutOff]) server.close().closeAllConnections();
   });
+  const servers = isFirstCutOff ? [cutOff, member] : [member];
   const adapter = createServer({
-    members: [`http://127.0.0.1:${await portOf(member)}`],
+    members: await Promise.all(servers.map(async (one) => `http://127.0.0.1:${await portOf(one)}`)),
     token: "secret",
     origin: [frontend],
     address: "0xab",
@@ -141,6 +144,67 @@ test("rewards, gas and transactions with an unknown outcome use up the budget, a
     over,
     "sent",
   ]);
+});
+
+test("a read goes on from a member that is cut off", async () => {
+  const { ask } = await serve({ isFirstCutOff: true });
+  expect(await ask("GET /api/v1/jobs")).toMatchObject({ status: 200 });
+});
+
+const rich = { address: "0xab", balance: async () => 1_000n, send: async () => ({ logs: [] }) };
+const outgoing = { to: "0xcd", data: "0x", value: 1n } as const;
+
+test("a post is repeated only if nothing was sent, and else the refusal says what became of it", async () => {
+  const said: string[] = [];
+  const { once } = paymentsBy(rich, (sentence) => said.push(sentence));
+  const post = (name: string, failsAt?: "start" | "end") =>
+    once([name], async (account) => {
+      if (failsAt === "start") throw new Error("no chain");
+      await account.send("fund", outgoing);
+      if (failsAt === "end") throw new Error("not mined yet");
+      return { id: "c1" };
+    }).then(
+      ({ id }) => id,
+      (error) => error.problem?.detail ?? error.message,
+    );
+  expect(await post("a", "start")).toBe("nothing was paid: no chain");
+  expect(await Promise.all([post("a"), post("a")])).toEqual([
+    "c1",
+    "a is not paid again: it is being posted",
+  ]);
+  expect(await post("a")).toBe("a is not paid again: it is the job c1");
+  expect(await post("b", "end")).toBe("not mined yet");
+  expect(await post("b")).toBe("b is not paid again: not mined yet");
+  expect(said).toEqual(["a post may have been paid: not mined yet"]);
+});
+
+test("a stop waits for a post that is paid, and pays no other", async () => {
+  const stopping = new AbortController();
+  const { once, finish } = paymentsBy(withBudget(rich, 100n, stopping.signal), () => undefined);
+  const described: string[] = [];
+  const post = (id: string) =>
+    once([], async (account) => {
+      await account.send("fund", outgoing);
+      stopping.abort();
+      await new Promise(setImmediate);
+      described.push(id);
+      return { id };
+    }).catch((error) => error.code);
+  const posts = [post("c1"), post("c2")];
+  await finish();
+  expect(described).toEqual(["c1"]);
+  expect(await Promise.all(posts)).toEqual([{ id: "c1" }, "funding.unsent"]);
+});
+
+test("a start names the jobs that are funded and have no description", async () => {
+  const said: string[] = [];
+  const jobs = [
+    { id: "c1", kind: "docker" },
+    { id: "c2", kind: null },
+    { id: "c3", kind: null, isPostponed: true },
+  ];
+  await sayHalfPosted({ address: "0xab", ask: async () => jobs as never }, (one) => said.push(one));
+  expect(said).toEqual([expect.stringContaining("job cancel c2")]);
 });
 
 test("a claim is renewed once in 10 s, also after an outage, until the cluster refuses", async () => {
