@@ -4,8 +4,8 @@
  * Each line is written before the call returns, so the last ones of a node that ends are there. pino's rotating
  * transports write later, from a thread of their own.
  */
-import { appendFileSync, mkdirSync, renameSync, statSync } from "node:fs";
-import { join } from "node:path";
+import { appendFileSync, existsSync, mkdirSync, renameSync, statSync } from "node:fs";
+import { dirname, join, resolve } from "node:path";
 import { reasonOf } from "../errors.ts";
 
 const fileBytesMax = 10 * 1_024 * 1_024;
@@ -22,7 +22,7 @@ export function logFileIn(folder: string, bytesMax = fileBytesMax) {
   return (line: string): string | null => {
     try {
       const bytes = statSync(file, { throwIfNoEntry: false })?.size;
-      if (bytes === undefined) mkdirSync(folder, { recursive: true, mode: 0o700 });
+      if (bytes === undefined) makeFolderNow(resolve(folder));
       else if (bytes + Buffer.byteLength(line) > bytesMax) {
         renameSync(file, join(folder, "node.previous.log"));
       }
@@ -35,4 +35,11 @@ export function logFileIn(folder: string, bytesMax = fileBytesMax) {
       return `LOG_DIR: expected a directory that this user can write; until then the log goes to standard output alone: ${reasonOf(error)}`;
     }
   };
+}
+
+/** Folder by folder, for the reason that `makeFolder` gives. */
+function makeFolderNow(folder: string): void {
+  if (existsSync(folder)) return;
+  makeFolderNow(dirname(folder));
+  mkdirSync(folder, 0o700);
 }
