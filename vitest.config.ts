@@ -14,6 +14,8 @@ const unitTests = "test/{compose,docs,node,simulator,scripts}/**/*.test.ts";
 /** A test file with one of these cannot share modules with others. */
 const signsOfOwnModules = [
   /vi\.(mock|resetModules)\(/,
+  // Whatever an earlier file left running would set its timers on the fake clock, and be run for hours of it.
+  /advanceTimersByTimeAsync|runAllTimersAsync/,
   // It runs other files' tests once more.
   /^import "\S+\.test\.ts"/m,
   // The handlers of contracts' events, and the services that are off, are known for a whole process.
