@@ -1,4 +1,5 @@
 /** The cluster that a command is about: the one on this machine, if no other is named. */
+import { RelayError } from "../../../node/client/errors.ts";
 import { createClient } from "../../../node/client/index.ts";
 import type { deployments } from "../../../node/src/services/deployments/index.ts";
 import type { Env } from "../../../node/src/services/sealedEnv.ts";
@@ -33,6 +34,7 @@ export async function openCluster(where: Where) {
     url === undefined ? ((await composedAt(where))?.origins ?? localMembers(dataDir)) : [url];
   const { call } = createClient({
     members,
+    fetch: (...args) => fetch(...args).catch(explainOwnCertificate),
     ...(token !== undefined && { token }),
   }).service<typeof deployments>();
   /** Answers of the members themselves, for which the client has no types. */
@@ -53,6 +55,14 @@ export async function openCluster(where: Where) {
       return sealFor(key, endpoint, env, whose);
     },
   };
+}
+
+/** No later try would accept a member's own certificate, so the call ends at once. */
+function explainOwnCertificate(error: Error): never {
+  const { code } = (error.cause ?? {}) as NodeJS.ErrnoException;
+  if (code !== "DEPTH_ZERO_SELF_SIGNED_CERT") throw error;
+  const advice = "self-signed certificate; expected the --url that `dstack-cluster connect` prints";
+  throw new RelayError(advice, { outcome: "definite", restMs: undefined, isFinal: true });
 }
 
 /** The cluster of `docker compose up`, if `start` was never used here, and nothing names another one. */
