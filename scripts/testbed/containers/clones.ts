@@ -12,9 +12,11 @@ import { connect } from "./networks.ts";
 import { labels, meshName, type NodePart, nodeIn, type Parts } from "./parts.ts";
 import { copyDisk, copyPath, mountsOf } from "./volumes.ts";
 
-/** No port of a clone is published, so it is asked from within. */
+/** No port of a clone is published, so it is asked from within, where no certificate needs a check. */
 const question =
-  "fetch('http://127.0.0.1:8080/status').then((answer) => answer.json())" +
+  "process.env.NODE_TLS_REJECT_UNAUTHORIZED = '0';" +
+  "fetch(new URL(process.env.ENDPOINT).protocol + '//127.0.0.1:8080/status')" +
+  ".then((answer) => answer.json())" +
   ".then(({ role }) => process.exit(role === 'unregistered' ? 1 : 0), () => process.exit(1))";
 
 export type ClonesOptions = {
@@ -81,9 +83,13 @@ function creationOf(node: NodePart, name: string, network: string): readonly str
   // So `docker compose down` removes it with the others, and `up` as one too many.
   const given = { ...node.labels, [labels.number]: "2", [labels.clone]: "yes" };
   const environment = new Map([...node.environment, ["DATA_DIR", copyPath("clones", node.number)]]);
+  // The file is on a volume of the original, whose programs read it.
+  environment.delete("SHARED_PORTS_FILE");
   return [
     ...["create", "--name", name, "--network", network, "--user", node.user],
-    ...["--read-only", "--tmpfs", "/tmp:size=64m", "--cap-drop", "ALL"],
+    ...["--read-only", "--tmpfs", "/tmp:size=64m"],
+    // A node that is root works on volumes of the image's own user.
+    ...["--cap-drop", "ALL", "--cap-add", "DAC_OVERRIDE"],
     ...["--security-opt", "no-new-privileges:true"],
     ...Object.entries(given).flatMap(([key, value]) => ["--label", `${key}=${value}`]),
     ...[...environment].flatMap(([key, value]) => ["--env", `${key}=${value}`]),

@@ -10,6 +10,9 @@ import { type NodePart, paths } from "./parts.ts";
 
 export type Purpose = "saved" | "clones";
 
+/** A node with an engine's socket is root, on volumes of the image's own user. For any other user they do nothing. */
+const overOthersFiles = ["CHOWN", "DAC_OVERRIDE", "FOWNER"].flatMap((name) => ["--cap-add", name]);
+
 export function copyPath(purpose: Purpose, number: number): string {
   return `${paths.sockets}/faults/${purpose}/${nodeName(number)}`;
 }
@@ -54,7 +57,8 @@ export function workOn(node: NodePart, steps: readonly string[]): Promise<string
   const mounts = mountsOf(node);
   const confined = ["--network", "none", "--read-only", "--cap-drop", "ALL", "--user", node.user];
   const script = steps.join(" && ");
-  return docker(["run", "--rm", ...confined, ...mounts, node.image, "sh", "-c", script]);
+  const options = [...confined, ...overOthersFiles, ...mounts];
+  return docker(["run", "--rm", ...options, node.image, "sh", "-c", script]);
 }
 
 /** All of the node's volumes, at the same mount points. */
