@@ -146,7 +146,7 @@ function developmentRoot(dataDir: string): string {
   const record = readRecord(layoutOf(dataDir).record);
   if (record !== null) return attestationRoot(record.socketDir);
   throw new UsageError(
-    `--root dev is a local cluster's, and there is none in ${dataDir}: name its --data-dir`,
+    `--root dev is a local cluster's, and there is none in ${dataDir}: name its --data-dir, or its COMPOSE_PROJECT_NAME`,
   );
 }
 
