@@ -62,9 +62,13 @@ export function createServer(options: ServerOptions): Server {
   });
   // Events have no time, so the statistics cover all of them, whatever `hours` asks for.
   app.get("/api/v1/events/summary/stats", (context) => passOn(options, context, { search: "" }));
+  app.get("/api/v1/events", (context) => passOn(options, context, eventsFor(context)));
   app.get("*", (context) => passOn(options, context));
   // These change nothing.
   app.post("/api/:what{nodes|jobs}/query", (context) => passOn(options, context));
+  // These need no signature.
+  app.post("/api/benchmarks/:what{start|stop}", (context) => passOn(options, context));
+  app.post("/api/betanet/deploy", (context) => passOn(options, context));
   app.notFound(({ req }) => {
     const expected = `expected a member for it, or one of ${Object.keys(options.writes).join(", ")}`;
     return refuse(
@@ -137,6 +141,15 @@ async function available(options: ServerOptions, context: Context): Promise<Resp
   const isWanted = ({ image, module }: Program) =>
     program === undefined || program === (image ?? module);
   return await passOn(options, context, { isWanted });
+}
+
+const chainFilters = ["source", "contract_address", "from_block", "to_block"];
+
+/** VeriFrame's events of jobs and workers happen in the cluster. Only a question about the chain gets its events. */
+function eventsFor({ req }: Context): Instead {
+  const { searchParams } = new URL(req.url);
+  if (!chainFilters.some((name) => searchParams.has(name))) searchParams.set("source", "cluster");
+  return { path: "/api/v1/events", search: `?${searchParams}` };
 }
 
 type Instead = {

@@ -283,14 +283,15 @@ export const fogCompute: readonly Row[] = [
     leftOut("servers have no radio, and members need one attested transport"),
   ),
   row("F24", "a benchmark obeys its parameters, or refuses them", async () => {
-    const start = (body: object) => ask("POST /api/benchmarks/start", body);
+    const client = await adapterOf("creator");
+    const start = (body: object) => client.ask("POST /api/benchmarks/start", body);
     expect(await start({ concurrency: 500 })).toMatchObject({ status: 400 });
     const { answer } = await start({ type: "stress", duration: 60, concurrency: 2 });
     const [key, end] = ["/", "0"].map((last) => btoa(`dstack-cluster/benchmark/keys${last}`));
     const keys = () => call("POST /v3/kv/range", { key, range_end: end }, { at: there });
     await soon(keys).toMatchObject({ count: "2" });
     expect([answer.lastsMs, (await start({})).status]).toEqual([60_000, 409]);
-    expect(await call("POST /api/benchmarks/stop")).toEqual({ stopped: answer.id });
+    expect(await client.call("POST /api/benchmarks/stop")).toEqual({ stopped: answer.id });
     await shows("/api/benchmarks/data", { running: null, last: { id: answer.id } });
   }),
   row(

@@ -319,6 +319,10 @@ export const veriframe: readonly Row[] = [
     ] as const) {
       expect(await pluck(`${events}?${query}`, "args"), query).toEqual(having(args));
     }
+    const { call: asClient } = await adapterOf("worker");
+    expect(await asClient(`GET ${events}/?event_name=WorkerRegistered`)).toEqual(
+      having({ event_name: "WorkerRegistered", event_data: expect.stringContaining(worker) }),
+    );
   }),
   row("V24", "its variables work, or a warning names ours", async () => {
     expect(logOf(third)).toMatch(/START_BLOCK: ignored; .*startBlock/);
