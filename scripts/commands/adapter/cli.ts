@@ -32,9 +32,9 @@ start; the gas of the last job may exceed it. \`job settle\` refunds a job that 
 A post with the chain_job_id or Idempotency-Key of one since the start is not paid again. Any other repeat is.
 Ctrl-C waits for posts that are paid. If a kill leaves one without its description, the next start names it.
 
-A worker is present while it asks for available jobs. The adapter renews its claims until their deadlines, even if the
-client has ended, and settles what it has earned. A worker's own quality_score does not count: the job is paid after an
-hour, or once its creator completes it too.
+A worker is present while it asks for available jobs with its ?worker_address. The adapter renews its claims until their
+deadlines, even if the client has ended, and settles its earnings. A worker's own quality_score does not count: the job
+is paid after an hour, or once its creator completes it too.
 `;
 
 export function command(): Command {
