@@ -3,6 +3,7 @@
  *
  * Safety assumes: whoever reaches the loopback of this machine may use the key, except for web pages.
  */
+import { randomUUID } from "node:crypto";
 import type { IncomingMessage, Server } from "node:http";
 import type { Duplex } from "node:stream";
 import { createAdaptorServer } from "@hono/node-server";
@@ -170,6 +171,10 @@ async function passOn(
     accept: req.header("accept") ?? "*/*",
     "content-type": "application/json",
     ...(token !== undefined && { authorization: token }),
+    // A member that fails to answer may have carried out the write. The next one must not do so again.
+    ...(req.method === "POST" && {
+      "idempotency-key": req.header("idempotency-key") ?? randomUUID(),
+    }),
   };
   const asked =
     req.method === "POST" ? { method: "POST", body: await readBody(req.raw, bodyBytesMax) } : {};

@@ -106,7 +106,8 @@ export const fogCompute: readonly Row[] = [
     const member = (await read("/status")).node.wallet;
     await call("POST /api/betanet/deploy", { member, relays: false });
     await shows("/api/betanet/status", having({ member, relays: false }));
-    await call("POST /api/betanet/deploy", { node_type: "mixnode", region: "eu-west" });
+    const client = await adapterOf("creator");
+    await client.call("POST /api/betanet/deploy", { node_type: "mixnode", region: "eu-west" });
     await shows("/api/betanet/status", having({ member, relays: true, region: "eu-west" }));
     expect(await ask("POST /api/betanet/deploy", { node_type: "mixnode" })).toMatchObject({
       status: 409,

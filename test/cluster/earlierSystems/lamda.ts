@@ -151,6 +151,8 @@ export const lamda: readonly Row[] = [
     const wanted = { renter: creator.address, provider: address, status: "completed" };
     expect(await query("jobs", { ...wanted, limit: 5, offset: 0 })).toMatchObject([{ id }]);
     expect(await query("jobs", { ...wanted, renter: address })).toEqual([]);
+    const client = await adapterOf("creator");
+    expect(await client.call("POST /api/jobs/query", wanted)).toEqual(having({ id }));
     expect(await pluck("/api/jobs", "id")).toContain(id);
   }),
   row(

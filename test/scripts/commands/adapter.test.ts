@@ -1,4 +1,4 @@
-/** Who may use the adapter's key, how much it spends, and which claims it renews. */
+/** The adapter's guards: access to its key, its budget, and the claims that it renews. */
 import { once } from "node:events";
 import { createServer as createHttpServer, request, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
@@ -25,6 +25,10 @@ async function serve({ isFirstCutOff = false } = {}) {
   });
   new WebSocketServer({ server: member }).on("connection", (client) => client.send('{"atMs":1}'));
   const cutOff = createHttpServer((_request, response) => response.writeHead(503).end());
+  const keys: unknown[] = [];
+  for (const server of [member, cutOff]) {
+    server.on("request", ({ headers }) => keys.push(headers["idempotency-key"]));
+  }
   const ending = new AbortController();
   onTestFinished(() => {
     ending.abort();
@@ -51,7 +55,7 @@ async function serve({ isFirstCutOff = false } = {}) {
   }
   const open = (headers = {}) =>
     new WebSocket(`ws://127.0.0.1:${port}/api/v1/jobs/live`, { headers });
-  return { ask, open, written, passedOn };
+  return { ask, open, written, passedOn, keys };
 }
 
 test.each([
@@ -68,6 +72,16 @@ test.each([
   }
   expect(String(await once(open(headers), "error"))).toContain("403");
   expect([written, passedOn]).toEqual([[], []]);
+});
+
+test("a write that goes on to the next member keeps its key, and the next write has another", async () => {
+  const { ask, keys } = await serve({ isFirstCutOff: true });
+  await ask("POST /api/betanet/deploy");
+  await ask("POST /api/betanet/deploy");
+  await ask("POST /api/betanet/deploy", { "idempotency-key": "own" });
+  const [first, , second] = keys;
+  expect(keys).toEqual([first, first, second, second, "own", "own"]);
+  expect(first).not.toBe(second);
 });
 
 test("programs and the named frontend write, and large rewards stay exact", async () => {
