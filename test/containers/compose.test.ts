@@ -25,8 +25,12 @@ test("a cluster of containers counts at every node", async () => {
 test("its members are verified from here, though it publishes neither chain nor root", async () => {
   const nowhere = ["--data-dir", join(tmpdir(), "no-cluster-here")];
   const args = ["scripts/main.ts", "verify", "--root", "dev", "--json", ...nowhere];
-  const env = { ...process.env, COMPOSE_PROJECT_NAME: project.name };
-  const { stdout } = await promisify(execFile)(process.execPath, args, { env });
+  const verify = (name: string) =>
+    promisify(execFile)(process.execPath, args, {
+      env: { ...process.env, COMPOSE_PROJECT_NAME: name },
+    });
+  await expect(verify("another")).rejects.toThrow("COMPOSE_PROJECT_NAME");
+  const { stdout } = await verify(project.name);
   expect(JSON.parse(stdout)).toMatchObject({ verified: true, passing: 3 });
 });
 

@@ -1,6 +1,6 @@
 import { existsSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { realDisk } from "../../../node/src/storage/disk.ts";
 import { temporaryDirectory } from "./sample.ts";
 
@@ -59,4 +59,29 @@ test("a directory is made with all that is missing above it", async () => {
   const path = join(temporaryDirectory(), "some", "where", "else");
   for (const lasting of ["fsync", "none"] as const) await realDisk(lasting).makeDirectory(path);
   expect(existsSync(path)).toBe(true);
+});
+
+test("one slow write leaves the next on the event loop, and several send them to the thread pool", async () => {
+  const file = await realDisk("none").open(join(temporaryDirectory(), "file"), "empty");
+  let [nowMs, stepMs] = [0, 0];
+  const clock = vi.spyOn(performance, "now").mockImplementation(() => {
+    nowMs += stepMs;
+    return nowMs;
+  });
+  onTestFinished(() => clock.mockRestore());
+  /** The thread pool never answers before the next microtask. */
+  async function placeOfWrite(takesMs: number): Promise<string> {
+    stepMs = takesMs;
+    const writing = file.write(text("entry"), 0).then(() => "loop");
+    const place = await Promise.race([writing, Promise.resolve().then(() => "pool")]);
+    await writing;
+    return place;
+  }
+  for (let count = 0; count < 20; count += 1) await placeOfWrite(0.25);
+  expect([await placeOfWrite(4), await placeOfWrite(0.25)]).toEqual(["loop", "loop"]);
+  for (let count = 0; count < 3; count += 1) await placeOfWrite(4);
+  expect(await placeOfWrite(0.25)).toBe("pool");
+  nowMs += 2_000;
+  expect(await placeOfWrite(0.25)).toBe("loop");
+  await file.close();
 });
