@@ -4,7 +4,7 @@ import { defineConfig } from "vitest/config";
 import { BaseSequencer, type TestSpecification } from "vitest/node";
 import { compileCacheEnvironment } from "./scripts/lib/compileCache.ts";
 
-/** Of two cores Vitest would use one. */
+/** On two cores, Vitest would use only one by default. */
 const maxWorkers = Math.max(2, availableParallelism() - 1);
 
 /** `.ci/run` names a folder for the times of all tests. */

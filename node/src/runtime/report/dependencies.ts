@@ -1,7 +1,7 @@
 /**
  * The parts outside the node that it depends on: which are away, since when, and what that affects.
  *
- * Whoever uses a part notes how each attempt ended. A part that is seldom used has a probe as well. Probes run only
+ * The code that uses a part notes how each attempt ended. A part that is seldom used has a probe as well. Probes run only
  * while somebody asks, so an idle node spends nothing on them.
  */
 import { setTimeout as pause } from "node:timers/promises";
