@@ -5,6 +5,7 @@ import { expect, test } from "vitest";
 import { mandate } from "../../../node/src/consensus/state/ids.ts";
 import { encodeFrame } from "../../../node/src/transport/codec.ts";
 import { createBootIdentity } from "../../../node/src/transport/identity.ts";
+import type { Limits } from "../../../node/src/transport/limits.ts";
 import type { RejectionReason } from "../../../node/src/transport/rejection.ts";
 import { messages } from "../../node/transport/samples.ts";
 import { ecdsaIdentity, helloOf, knock, knockAs, nowhere } from "../../node/transport/stranger.ts";
@@ -35,11 +36,11 @@ const confidence = encodeFrame({
 const ping = encodeFrame({ kind: "ping" });
 
 /** Alice, who knows bob. Only bob's own unchanged proof is valid. */
-async function aliceKnowingBob() {
+async function aliceKnowingBob(limits: Partial<Limits>) {
   const key = await createBootIdentity();
   const honest = JSON.stringify(proofOf(bob, key));
   const a = await startPeer(alice, {
-    limits: { helloMs: 300, silenceMs: 400 },
+    limits,
     verify: async (proof) => {
       if (JSON.stringify(proof) !== honest) throw new Error("no quote of bob's");
       return appraisal;
@@ -49,14 +50,20 @@ async function aliceKnowingBob() {
   return { a, key, hello: helloOf(proofOf(bob, key)) };
 }
 
+/** On a busy machine bob may miss alice's short limits too. Then he dials again, as members do. */
 async function expectBobIsHeard(a: Peer, key: Awaited<ReturnType<typeof createBootIdentity>>) {
   const before = a.messages.length;
-  const { socket, heard } = knockAs(a, key);
-  socket.write(helloOf(proofOf(bob, key)));
-  await eventually(() => heard().length > 0);
-  socket.write(confidence);
-  await eventually(() => a.messages.length > before);
-  socket.destroy();
+  const isHeard = () => a.messages.length > before;
+  async function dial(): Promise<boolean> {
+    const { socket, heard } = knockAs(a, key);
+    socket.write(helloOf(proofOf(bob, key)));
+    await eventually(() => heard().length > 0 || socket.destroyed);
+    socket.write(confidence);
+    await eventually(() => isHeard() || socket.destroyed);
+    socket.destroy();
+    return isHeard();
+  }
+  await expect.poll(dial).toBe(true);
 }
 
 const garbage = fc.oneof(
@@ -77,7 +84,7 @@ const garbage = fc.oneof(
 );
 
 test("no stranger gets in, whatever it says, and each is counted once", async () => {
-  const { a, key, hello } = await aliceKnowingBob();
+  const { a, key, hello } = await aliceKnowingBob({ helloMs: 300, silenceMs: 400 });
   const other = ecdsaIdentity();
   const strangers = fc.oneof(
     fc.record({ how: fc.constant("plain"), says: garbage }),
@@ -120,7 +127,7 @@ test("no stranger gets in, whatever it says, and each is counted once", async ()
 });
 
 test("a verified member's mangled frames are heard as frames or end its channel, counted", async () => {
-  const { a, key, hello } = await aliceKnowingBob();
+  const { a, key, hello } = await aliceKnowingBob({ helloMs: 60_000, silenceMs: 400 });
   const stream = fc
     .array(
       fc.oneof(

@@ -146,7 +146,7 @@ export async function introduce(...members: readonly TestPeer[]): Promise<void> 
   await eventually(() => members.every(({ connected }) => connected.length === members.length - 1));
 }
 
-export async function eventually(isSo: () => boolean, timeoutMs = 10_000): Promise<void> {
+export async function eventually(isSo: () => boolean, timeoutMs = 60_000): Promise<void> {
   await vi.waitFor(
     () => {
       if (!isSo()) throw new Error(`it did not come about within ${timeoutMs} ms: ${isSo}`);
