@@ -73,20 +73,19 @@ async function reasonAt(wallet: string): Promise<string | null> {
   return all.find(({ member }) => member === wallet)?.reason ?? null;
 }
 
-/** Makes a replica wait for one member. @returns the reason for waiting */
-async function waitingFor(position: number): Promise<string> {
+/** A replica that may only run at this member waits, and gives the member's reason. */
+async function expectWaitingFor(position: number, reason: string): Promise<void> {
   const its = unique("waiting");
   const constraints = { members: [await memberAt(position)] };
   await members.ask("POST", "/deploy", { ...spec, name: its, constraints });
-  const waiting = async () => (await members.show(its)).waiting;
-  await expect.poll(waiting, patience).toContain("no member can: ");
-  const why = await waiting();
+  await expect
+    .poll(() => members.show(its), patience)
+    .toMatchObject({ image: expect.any(String), waiting: expect.stringContaining(reason) });
   await members.ask("DELETE", `/api/v1/deployments/${its}`);
-  return why ?? "";
 }
 
 test("a member without an engine says so, and the others run what there is", async () => {
-  expect(await waitingFor(2)).toContain("it has no container engine (DOCKER_SOCKET)");
+  await expectWaitingFor(2, "no member can: it has no container engine (DOCKER_SOCKET)");
   await members.ask("POST", "/deploy", { ...spec, name, replicas: 2, spread: "require" });
   const { replicas } = await members.untilHealthy(name, 2);
   const runs = replicas.map(({ member }) => member).toSorted();
@@ -110,7 +109,7 @@ test.each([
   expect((await bySide()).get(other)?.state).toBe("healthy");
   // A member checks its engine only at intervals. Until then it may be given more replicas.
   await expect.poll(() => reasonAt(one), patience).toContain(reason);
-  expect(await waitingFor(0)).toContain(reason);
+  await expectWaitingFor(0, reason);
 
   // From now on the engine answers late.
   change((caller) => setTimeout(() => lead(caller), 300));

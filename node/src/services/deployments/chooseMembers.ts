@@ -152,7 +152,10 @@ function shortage(
 /** Why no member can run or look up an image; null if one can, or none has given a reason. */
 export function nobodyCan(c: Pick<Placing, "members" | "cluster">): string | null {
   const members = c.cluster.members.flatMap((member) => c.members.get(member) ?? []);
-  return members.some(isReady) ? null : reasonsOf(members);
+  const reasons = members.some(isReady) ? null : reasonsOf(members);
+  // Commands give up when all members lack an engine. One that is still starting may have one.
+  const unheard = c.cluster.members.length - members.length;
+  return reasons === null || unheard === 0 ? reasons : `${reasons}; ${unheard} not heard yet`;
 }
 
 function reasonsOf(members: readonly Member[]): string | null {

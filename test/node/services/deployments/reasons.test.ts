@@ -11,8 +11,11 @@ function watched() {
 test("a tag that no member can look up says so, until one has an engine", async () => {
   const { call, say, members, shown } = watched();
   await call("POST /deploy", { image: "web:1" });
-  await say({ capacity: null, reason: "it has no container engine (DOCKER_SOCKET)" });
-  expect((await shown()).waiting).toBe("no member can: it has no container engine (DOCKER_SOCKET)");
+  const reason = "it has no container engine (DOCKER_SOCKET)";
+  await say({ capacity: null, reason }, members.slice(0, 1));
+  expect((await shown()).waiting).toBe(`no member can: ${reason}; 2 not heard yet`);
+  await say({ capacity: null, reason });
+  expect((await shown()).waiting).toBe(`no member can: ${reason}`);
   await say({}, members.slice(0, 1));
   expect((await shown()).waiting).toBeNull();
 });
