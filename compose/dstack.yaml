@@ -81,9 +81,9 @@ services:
       ANCHOR_EVERY_MS: ""
       # Clients speak to the enclave itself: no host in between can read or change anything.
       TLS: "attested"
-      # Whose certificates say which user of the store a client is: the authority's own, its base64 alone.
+      # The authority for client certificates, which name users of the store. Give only its certificate's base64.
       CLIENT_CA: ""
-      # Whose web pages may write, and how many requests a second one caller may make.
+      # The origins of web pages that may write, and the most requests a second for one caller.
       CORS_ORIGINS: ""
       RATE_LIMIT: ""
       TRUSTED_PROXIES: ""
