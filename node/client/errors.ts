@@ -56,24 +56,19 @@ export class UnansweredError extends CallError {
   override readonly name = "UnansweredError";
 }
 
-type Final = { readonly isFinal?: boolean };
+/** Nothing was sent, and another try at this member would fail too. The call ends once that holds for all members. */
+export class DoNotRetryError extends Error {}
 
 /** The error of a member that should only pass a call on. */
 export class RelayError extends Error {
   readonly outcome: Outcome;
   /** How long not to ask this member, if it said so. */
   readonly restMs: number | undefined;
-  /** The same call would fail again. */
-  readonly isFinal: boolean;
 
-  constructor(
-    message: string,
-    { outcome, restMs, isFinal = false }: Pick<RelayError, "outcome" | "restMs"> & Final,
-  ) {
+  constructor(message: string, { outcome, restMs }: Pick<RelayError, "outcome" | "restMs">) {
     super(message);
     this.outcome = outcome;
     this.restMs = restMs;
-    this.isFinal = isFinal;
   }
 }
 

@@ -5,7 +5,7 @@
  * connection to it. The caller chose these members.
  */
 import type { KeyStatement } from "../src/services/privacy/keyStatement.ts";
-import { type Problem, RelayError, reasonOf } from "./errors.ts";
+import { DoNotRetryError, type Problem, RelayError, reasonOf } from "./errors.ts";
 import { heeding, limited } from "./limit.ts";
 import type { Members } from "./members.ts";
 import { problemIn, restMsIn } from "./problem.ts";
@@ -25,7 +25,7 @@ export type Asking = {
 };
 
 export type TrueKeys = {
-  /** The key of a member that can answer calls passed on by `relay`. @throws RelayError, as a rejected promise */
+  /** The key of a member that can answer calls passed on by `relay`. @throws by its promise: RelayError, DoNotRetryError */
   for(relay: string, signal: AbortSignal): Promise<KeyStatement>;
   /** The key is no longer in use. If `relay` reported it, that relay is asked again. */
   forget(key: KeyStatement, relay: string): void;
@@ -91,8 +91,9 @@ export function createTrueKeys(asking: Asking, nowMs: () => number): TrueKeys {
 }
 
 function nothingSent(why: unknown): never {
+  if (isFinal(why)) throw new DoNotRetryError(reasonOf(why));
   const restMs = why instanceof RelayError ? why.restMs : undefined;
-  throw new RelayError(reasonOf(why), { outcome: "definite", restMs, isFinal: isFinal(why) });
+  throw new RelayError(reasonOf(why), { outcome: "definite", restMs });
 }
 
 /** Whether a `check` reported that the key can never pass. */

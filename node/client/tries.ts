@@ -6,6 +6,7 @@
 import type { Discover } from "./discovery.ts";
 import {
   type CallError,
+  DoNotRetryError,
   type Outcome,
   type Problem,
   RefusedError,
@@ -156,7 +157,8 @@ async function attempt<Result>(
   } catch (error) {
     const relay = error instanceof RelayError ? error : null;
     members.failed(member, relay?.restMs);
-    const { outcome = "indefinite", isFinal = false } = relay ?? {};
+    const isFinal = error instanceof DoNotRetryError;
+    const outcome = isFinal ? "definite" : (relay?.outcome ?? "indefinite");
     return { kind: "failed", outcome, why: error, pauseMs: 0, isFinal };
   } finally {
     limit.clear();

@@ -1,5 +1,5 @@
 /** The cluster that a command is about: the one on this machine, if no other is named. */
-import { RelayError } from "../../../node/client/errors.ts";
+import { DoNotRetryError } from "../../../node/client/errors.ts";
 import { createClient } from "../../../node/client/index.ts";
 import type { deployments } from "../../../node/src/services/deployments/index.ts";
 import type { Env } from "../../../node/src/services/sealedEnv.ts";
@@ -62,7 +62,7 @@ function explainOwnCertificate(error: Error): never {
   const { code } = (error.cause ?? {}) as NodeJS.ErrnoException;
   if (code !== "DEPTH_ZERO_SELF_SIGNED_CERT") throw error;
   const advice = "self-signed certificate; expected the --url that `dstack-cluster connect` prints";
-  throw new RelayError(advice, { outcome: "definite", restMs: undefined, isFinal: true });
+  throw new DoNotRetryError(advice);
 }
 
 /** The cluster of `docker compose up`, if `start` was never used here, and nothing names another one. */
