@@ -4,7 +4,6 @@ import { Command } from "commander";
 import { commandGroups, commands } from "./commands/table.ts";
 import { exitCodeOf, exitCodes, type Result, UsageError } from "./lib/command.ts";
 import { reasonOf } from "./lib/failure.ts";
-import { optionsThatNpmKept } from "./lib/npm.ts";
 
 /** @returns the exit code */
 export function run(args: readonly string[]): Promise<number> {
@@ -58,4 +57,21 @@ function overview(): string {
     "`dstack-cluster COMMAND --help` has its options, and examples. With --json each prints exactly one",
     'JSON document, {"error": "…"} where it fails, and says all else on the standard error.',
   ].join("\n");
+}
+
+/**
+ * npm takes options without `--` before them for its own, and does not pass them on.
+ *
+ * @param environment where npm leaves the options that it took, as `npm_config_base_port=9000`
+ * @returns the options of this command that npm took
+ */
+function optionsThatNpmKept(
+  command: Command,
+  environment: Readonly<Record<string, string | undefined>>,
+): readonly string[] {
+  return command.options.flatMap((option) => {
+    const name = option.long?.slice(2) ?? "";
+    const value = environment[`npm_config_${name.replaceAll("-", "_")}`] ?? "";
+    return name === "" || value === "" ? [] : [`--${name}`];
+  });
 }

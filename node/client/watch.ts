@@ -1,5 +1,4 @@
 /** Watches a table, and continues with another member when one fails. */
-import { type Event, eventsIn } from "./events.ts";
 import type { Request, Terms } from "./request.ts";
 import { ask, type Connection } from "./tries.ts";
 
@@ -33,7 +32,7 @@ export async function* watch<Row>(
   for (let isFirst = true; ; ) {
     const init = { ...request, headers: { ...headers, accept: "text/event-stream", ...seen } };
     const { body, member } = await ask(connection, init, terms, open);
-    for await (const event of eventsIn(body, silenceMs)) {
+    for await (const event of eventsIn(body)) {
       const changes = changesBy(event, rows);
       for (const { id, row } of changes) {
         if (row === null) rows.delete(id);
@@ -62,4 +61,46 @@ function changesBy<Row>({ event, data }: Event, rows: ReadonlyMap<string, Row>) 
   const isNew = ([id, row]: [string, Row]) => JSON.stringify(row) !== JSON.stringify(rows.get(id));
   const other = [...now].filter(isNew).map(([id, row]) => ({ id, row }));
   return [...gone, ...other] as readonly Changed<Row>[];
+}
+
+type Event = { readonly event: string; readonly id: string; readonly data: string };
+
+/**
+ * Reads server-sent events in the form that members use. (WHATWG's HTML, section 9.2.6, allows more.)
+ * Ends when the stream ends for any reason, or when nothing has arrived for `silenceMs`.
+ */
+async function* eventsIn(
+  stream: ReadableStream<Uint8Array>,
+): AsyncGenerator<Event, void, undefined> {
+  const reader = stream.getReader();
+  const decoder = new TextDecoder();
+  const end = (): Promise<void> => reader.cancel().catch(() => undefined);
+  let pieces: string[] = [];
+  let last = "";
+  try {
+    for (;;) {
+      const silence = setTimeout(end, silenceMs);
+      const piece = await reader.read().catch(() => null);
+      clearTimeout(silence);
+      // An event without an empty line after it was cut off.
+      if (piece === null || piece.done) return;
+      const text = decoder.decode(piece.value, { stream: true });
+      pieces.push(text);
+      const isWhole = (last + text).includes("\n\n");
+      last = text.at(-1) ?? last;
+      // A large table arrives in thousands of pieces, so join them only once.
+      if (!isWhole) continue;
+      const blocks = pieces.join("").split("\n\n");
+      pieces = [blocks.pop() ?? ""];
+      yield* blocks.map(eventIn).filter(({ data }) => data !== "");
+    }
+  } finally {
+    await end();
+  }
+}
+
+function eventIn(block: string): Event {
+  const fields = block.split("\n").map((line) => /^(event|id|data): (.*)$/s.exec(line) ?? []);
+  const field = (name: string): string => fields.find((one) => one[1] === name)?.[2] ?? "";
+  return { event: field("event"), id: field("id"), data: field("data") };
 }

@@ -1,11 +1,10 @@
 /** The common parts of `join` and `leave`: options, progress, result. */
 
 import { type Command, Option } from "commander";
-import { dataDirOption } from "../lib/arguments.ts";
+import { dataDirOption, wholeNumber } from "../lib/arguments.ts";
 import { type About, exitCodes, newCommand, type Result } from "../lib/command.ts";
 import { elapsed } from "../lib/elapsed.ts";
 import { say } from "../lib/terminal.ts";
-import { wholeNumber } from "../lib/wholeNumber.ts";
 import { recordOfRunning, requestChange } from "../testbed/cluster/control/client.ts";
 import { type ChangeRequest, timeoutSecondsMax } from "../testbed/cluster/control/words.ts";
 import { layoutOf } from "../testbed/cluster/layout.ts";

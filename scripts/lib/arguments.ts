@@ -12,6 +12,13 @@ export function httpUrl(text: string): string {
   throw new InvalidArgumentError("Expected an http or https URL.");
 }
 
+/** @throws InvalidArgumentError */
+export function wholeNumber(text: string, min: number, max: number): number {
+  const value = /^\d{1,6}$/.test(text) ? Number(text) : Number.NaN;
+  if (value >= min && value <= max) return value;
+  throw new InvalidArgumentError(`Expected a whole number from ${min} to ${max}.`);
+}
+
 /** @returns the address in lower case. @throws InvalidArgumentError */
 export function address(text: string): string {
   if (/^0x[0-9a-fA-F]{40}$/.test(text)) return text.toLowerCase();

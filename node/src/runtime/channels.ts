@@ -1,10 +1,11 @@
 /** Channels to other members: which ones this node needs, and the handling of their messages. */
-import type { Message } from "../consensus/message.ts";
+import type { Message, NoConfidence, Removal } from "../consensus/message.ts";
 import type { Boot, BootKey, MemberId } from "../consensus/state/ids.ts";
 import { membersInPlay, type Replica } from "../consensus/state/replica.ts";
+import { memberOf } from "../consensus/state/roster.ts";
 import { describe, reasonOf } from "../errors.ts";
 import { CallError, type Calls } from "./calls/calls.ts";
-import { createVoteCheck } from "./contract/voteCheck.ts";
+import { statementOf } from "./contract/statements.ts";
 import type { MemberOptions } from "./member.ts";
 import type { ChainView, PeerAddress, PeerEvents, PeerRequest, PeerResponse } from "./ports.ts";
 import type { Runner } from "./runner.ts";
@@ -41,10 +42,28 @@ export function bootsInUse({ setup, peers, membership, view }: Replica): Readonl
 }
 
 export function peerEventsFor(runner: Runner, calls: Calls, options: MemberOptions): PeerEvents {
-  const { log, hurryView } = options;
+  const { log, hurryView, refreshView, recoverVoter, count } = options;
   const deliver = (from: Boot, message: Message) =>
     runner.input({ kind: "received", from, message });
-  const checkVote = createVoteCheck({ ...options, deliver, view: () => runner.replica().view });
+
+  /**
+   * Delivers a vote about a leader or a member only with the sender's own signature, and only if it is of the mandate
+   * that this node sees. Later ones will be repeated, and for earlier ones the leader is no longer known.
+   */
+  async function checkVote(from: Boot, vote: NoConfidence | Removal): Promise<void> {
+    const known = runner.replica().view;
+    const about = vote.kind === "removal" ? vote.member : vote.successor;
+    if (known !== null && known.mandate > vote.mandate) return;
+    const isKnown = known?.mandate === vote.mandate && memberOf(known.roster, about) !== undefined;
+    if (!isKnown) {
+      refreshView();
+      return;
+    }
+    const signer = await recoverVoter(statementOf(vote, known), vote.signature);
+    if (signer === from.member) deliver(from, vote);
+    else count("peer_rejected_total", { reason: "vote-signature" });
+  }
+
   return {
     // A member that connects may have a new address, and one that
     // disconnects may have been removed.

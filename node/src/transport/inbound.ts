@@ -1,14 +1,15 @@
 /** Incoming channels: at most one for each boot, and a few boots for each member. */
 import type { TLSSocket } from "node:tls";
+import type { Message } from "../consensus/message.ts";
 import type { Boot, BootKey } from "../consensus/state/ids.ts";
 import { ClusterError } from "../errors.ts";
 import type { PeerRequest, PeerResponse } from "../runtime/ports.ts";
-import type { Frame } from "./codec.ts";
+import { decodeFrame, type Frame } from "./codec.ts";
 import { type Context, sweepsPerSilence } from "./context.ts";
+import { createFrameReader } from "./frame.ts";
 import { faultSchema } from "./header.ts";
 import type { Limits } from "./limits.ts";
 import { type Rejection, rejection } from "./rejection.ts";
-import { hearRepeated } from "./repeated.ts";
 import type { Link } from "./traffic.ts";
 
 export type Inbound = {
@@ -155,4 +156,37 @@ function refuseRequest(request: PeerRequest, { commandBytesMax }: Limits): Rejec
 function failed(error: unknown): PeerResponse {
   const known = faultSchema.safeParse(error instanceof ClusterError ? error.fault : null);
   return { kind: "failed", fault: known.success ? known.data : { code: "leader.lost" } };
+}
+
+/**
+ * Receives the heartbeats that another thread repeats for a leader whose main thread is busy.
+ *
+ * @param socket its other end has proved to hold the key of an admitted boot
+ * @param hear gets each heartbeat
+ * @param reject gets the reason if the connection sent anything else, and was closed for it
+ */
+function hearRepeated(
+  socket: TLSSocket,
+  { limits, digest }: Pick<Context, "limits" | "digest">,
+  hear: (heartbeat: Message) => void,
+  reject: (why: Rejection) => void,
+): void {
+  const reader = createFrameReader(limits.helloBytesMax, (body) => {
+    const frame = decodeFrame(body, digest);
+    if (frame.kind === "rejection") return frame;
+    const isHeartbeat =
+      frame.kind === "message" &&
+      frame.message.kind === "append" &&
+      frame.message.entries.length === 0;
+    if (!isHeartbeat) return rejection("garbage", `a ${frame.kind} where heartbeats are expected`);
+    hear(frame.message);
+    return null;
+  });
+  socket.on("data", (chunk: Uint8Array) => {
+    if (socket.destroyed) return;
+    const rejected = reader.push(chunk);
+    if (rejected === null) return;
+    socket.destroy();
+    reject(rejected);
+  });
 }

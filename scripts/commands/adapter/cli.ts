@@ -1,9 +1,8 @@
 /** The options of `adapter`. */
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { cid, description } from "../../../node/src/services/jobs/schema.ts";
-import { wei } from "../../lib/arguments.ts";
+import { wei, wholeNumber } from "../../lib/arguments.ts";
 import { newCommand } from "../../lib/command.ts";
-import { wholeNumber } from "../../lib/wholeNumber.ts";
 import { withCluster } from "../job/cli.ts";
 import type { Where } from "../job/open.ts";
 

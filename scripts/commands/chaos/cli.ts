@@ -1,7 +1,7 @@
 /** The options of `chaos`. */
 import { type Command, InvalidArgumentError, Option } from "commander";
+import { wholeNumber } from "../../lib/arguments.ts";
 import { newCommand } from "../../lib/command.ts";
-import { wholeNumber } from "../../lib/wholeNumber.ts";
 import { basePortMax } from "../../testbed/cluster/ports.ts";
 import { containersLack } from "../../testbed/subject.ts";
 import { allFaults } from "./faults/all.ts";

@@ -1,8 +1,7 @@
 /** The options of `connect`: those of `verify`, and where to listen. */
 import { type Command, InvalidArgumentError, Option } from "commander";
-import { folder } from "../../lib/arguments.ts";
+import { folder, wholeNumber } from "../../lib/arguments.ts";
 import { newCommand } from "../../lib/command.ts";
-import { wholeNumber } from "../../lib/wholeNumber.ts";
 import { type VerifyOptions, verifyOptionsOf, withVerifyOptions } from "../verify/cli.ts";
 import type { IdentityFiles } from "./identity.ts";
 

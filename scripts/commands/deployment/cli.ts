@@ -1,8 +1,7 @@
 /** Defines and checks the options of `deployment`, and those of `run IMAGE`. */
 import type { Command } from "commander";
-import { address, dataDirOption, httpUrl, tokenOption } from "../../lib/arguments.ts";
+import { address, dataDirOption, httpUrl, tokenOption, wholeNumber } from "../../lib/arguments.ts";
 import { newCommand, UsageError } from "../../lib/command.ts";
-import { wholeNumber } from "../../lib/wholeNumber.ts";
 import { type GivenStandards, type Standards, standardsOf, withStandards } from "../verify/cli.ts";
 import type { Where } from "./open.ts";
 import { type Given, type Port, readPort, withSpec } from "./wanted.ts";

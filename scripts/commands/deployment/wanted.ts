@@ -7,12 +7,11 @@ import type { deploymentSpec } from "../../../node/src/services/deployments/spec
 import { nameFor } from "../../../node/src/services/deployments/views.ts";
 import type { Env } from "../../../node/src/services/sealedEnv.ts";
 import { TextError, textOf } from "../../../node/src/textFile.ts";
-import { cores, variable } from "../../lib/arguments.ts";
+import { cores, variable, wholeNumber } from "../../lib/arguments.ts";
 import { UsageError } from "../../lib/command.ts";
 import { readGivenText } from "../../lib/givenFile.ts";
 import { readJson } from "../../lib/readJson.ts";
 import { shellWords } from "../../lib/shellWord.ts";
-import { wholeNumber } from "../../lib/wholeNumber.ts";
 import { deploymentsIn } from "./composeFile.ts";
 
 /** The body of `POST /deploy`. The service knows the defaults. */

@@ -1,9 +1,8 @@
 /** The options of `doctor`. */
 
 import type { Command } from "commander";
-import { dataDirOption, folder } from "../../lib/arguments.ts";
+import { dataDirOption, folder, wholeNumber } from "../../lib/arguments.ts";
 import { newCommand, UsageError } from "../../lib/command.ts";
-import { wholeNumber } from "../../lib/wholeNumber.ts";
 
 export type DoctorOptions = {
   readonly dir: string;

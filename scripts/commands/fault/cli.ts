@@ -1,9 +1,8 @@
 /** The command line of `fault`. */
 
 import { type Command, Option } from "commander";
-import { dataDirOption } from "../../lib/arguments.ts";
+import { dataDirOption, wholeNumber } from "../../lib/arguments.ts";
 import { newCommand } from "../../lib/command.ts";
-import { wholeNumber } from "../../lib/wholeNumber.ts";
 import type { Action } from "./action.ts";
 import {
   addChainCommands,

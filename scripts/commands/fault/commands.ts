@@ -1,7 +1,7 @@
 /** The commands of `fault`, and the action that each asks for. */
 import { Argument, type Command, InvalidArgumentError, Option } from "commander";
+import { wholeNumber } from "../../lib/arguments.ts";
 import { readDuration } from "../../lib/duration.ts";
-import { wholeNumber } from "../../lib/wholeNumber.ts";
 import { linkDelayMsMax, type RpcBehaviour } from "../../testbed/cluster/control/words.ts";
 import type { Action, LeverAct, NodeAct, Partition, Target } from "./action.ts";
 import { targetOf } from "./targets.ts";

@@ -15,9 +15,9 @@ import {
   tokenOption,
   variable,
   wei,
+  wholeNumber,
 } from "../../lib/arguments.ts";
 import { newCommand } from "../../lib/command.ts";
-import { wholeNumber } from "../../lib/wholeNumber.ts";
 import type { Where } from "./open.ts";
 import type { Wanted, Work } from "./post.ts";
 import type { Scheduled, Series } from "./schedule.ts";

@@ -1,8 +1,8 @@
 /** The options of `soak`. */
 import { resolve } from "node:path";
 import { type Command, InvalidArgumentError, Option } from "commander";
+import { wholeNumber } from "../../lib/arguments.ts";
 import { newCommand } from "../../lib/command.ts";
-import { wholeNumber } from "../../lib/wholeNumber.ts";
 import { nodeCountMax } from "../../testbed/cluster/ports.ts";
 
 export type SoakOptions = {

@@ -1,9 +1,8 @@
 /** Defines and checks the options of `start`, with their defaults. */
 import { existsSync } from "node:fs";
 import { type Command, Option } from "commander";
-import { dataDirOption } from "../../lib/arguments.ts";
+import { dataDirOption, wholeNumber } from "../../lib/arguments.ts";
 import { newCommand, UsageError } from "../../lib/command.ts";
-import { wholeNumber } from "../../lib/wholeNumber.ts";
 import type { Wishes } from "../../testbed/cluster/plan.ts";
 import { basePortMax, nodeCountMax } from "../../testbed/cluster/ports.ts";
 

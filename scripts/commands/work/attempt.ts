@@ -2,13 +2,16 @@
 import { randomUUID } from "node:crypto";
 import { link, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
+import { bytesToHex } from "@noble/hashes/utils";
 import { RefusedError } from "../../../node/client/index.ts";
 import { makeFolder } from "../../../node/src/folder.ts";
+import { newKeys } from "../../../node/src/services/hpke.ts";
+import { envRoute } from "../../../node/src/services/jobs/openEnv.ts";
 import { isPlainPath, resultPaths } from "../../../node/src/services/jobs/resultNames.ts";
 import type { Description } from "../../../node/src/services/jobs/schema.ts";
+import { type Env, openEnv } from "../../../node/src/services/sealedEnv.ts";
 import { reasonOf } from "../../lib/failure.ts";
 import type { Content } from "./content.ts";
-import { envOf } from "./env.ts";
 import { openFolders, ownerOf } from "./folders.ts";
 import { sendLog } from "./log.ts";
 import type { Market } from "./market.ts";
@@ -213,4 +216,26 @@ function keepLease({
     isLost: () => isLost,
     end: () => clearInterval(renewing),
   };
+}
+
+/**
+ * The variables of a claimed job. A member opens them for this worker alone.
+ *
+ * @throws (by rejecting) Error if the creator sealed them for nobody; RefusedError once the claim is over
+ */
+async function envOf(market: Market, { fence, job }: Claimed): Promise<Env> {
+  const { id, creator } = job;
+  if (job.env === null) return {};
+  const { privateKey, publicKey } = await newKeys();
+  const request = { fence, publicKey: bytesToHex(publicKey) };
+  const { env } = await market
+    .speak<{ readonly env: string }>(envRoute, request, { id })
+    .catch((error: unknown) => {
+      // This is the job's fault, and no sign that somebody else has the job.
+      const isForeign = error instanceof RefusedError && error.code === "env.foreign";
+      throw isForeign ? new Error(`its variables: ${error.message}`) : error;
+    });
+  const { chainId, contract } = market;
+  const owner = { chainId, contract, service: "jobs", owner: creator } as const;
+  return openEnv(env, bytesToHex(privateKey), owner);
 }

@@ -1,9 +1,16 @@
 /** The options of `work`. */
 import { availableParallelism, totalmem } from "node:os";
 import { type Command, InvalidArgumentError, Option } from "commander";
-import { address, cores, dataDirOption, httpUrl, tokenOption, wei } from "../../lib/arguments.ts";
+import {
+  address,
+  cores,
+  dataDirOption,
+  httpUrl,
+  tokenOption,
+  wei,
+  wholeNumber,
+} from "../../lib/arguments.ts";
 import { newCommand } from "../../lib/command.ts";
-import { wholeNumber } from "../../lib/wholeNumber.ts";
 import type { Policy } from "./device/policy.ts";
 
 export type Parsed = {

@@ -8,11 +8,10 @@
  *
  * Nothing is reserved for waiting jobs: small ones can overtake a large one for as long as they come.
  */
-import { type Board, boardOf, type Layout, layOut } from "./plan/board.ts";
-import { bestHost } from "./plan/greedy.ts";
+import { type Board, boardOf, type Choose, type Layout, layOut } from "./plan/board.ts";
 import { bestOfFront } from "./plan/pareto.ts";
-import { nothing } from "./plan/room.ts";
-import { loadMerit, scoreOf } from "./plan/score.ts";
+import { fits, nothing } from "./plan/room.ts";
+import { type Host, loadMerit, scoreOf, togetherness } from "./plan/score.ts";
 
 export type Resources = {
   /** Rounded to thousandths. */
@@ -202,4 +201,23 @@ function planOf(
 
 function busy(hostCount: number): string {
   return hostCount === 1 ? "the only one who could is busy" : `all ${hostCount} who could are busy`;
+}
+
+/** Gives each job in turn the best worker that has room for it. */
+function bestHost(weights: Weights): Choose {
+  return ({ job, needs }, hosts) => {
+    let best: Host | null = null;
+    let fewest = Number.POSITIVE_INFINITY;
+    let highest = Number.NEGATIVE_INFINITY;
+    for (const host of hosts) {
+      if (!fits(needs, host.own)) continue;
+      const together = togetherness(host, job);
+      const score = scoreOf(host, needs, weights);
+      // Among equals the first one is kept. Hosts are sorted by address.
+      if (together < fewest || (together === fewest && score > highest)) {
+        [best, fewest, highest] = [host, together, score];
+      }
+    }
+    return best;
+  };
 }
