@@ -1,7 +1,7 @@
 /** `status`: shows the state of this machine's cluster, node by node. */
 
-import { type Command, Option } from "commander";
-import { dataDirOption } from "../lib/arguments.ts";
+import type { Command } from "commander";
+import { composeOption, dataDirOption } from "../lib/arguments.ts";
 import { columns } from "../lib/columns.ts";
 import { exitCodes, newCommand, type Result } from "../lib/command.ts";
 import { complain } from "../lib/terminal.ts";
@@ -21,12 +21,7 @@ export function command(): Command {
     ends: ["every node serves", "one does not, or nothing runs"],
   })
     .addOption(dataDirOption("the data directory of a cluster of `start`"))
-    .addOption(
-      new Option(
-        "--compose <project>",
-        "the project name of a cluster of `docker compose up`",
-      ).conflicts("dataDir"),
-    );
+    .addOption(composeOption());
 }
 
 export async function main(args: readonly string[]): Promise<Result> {

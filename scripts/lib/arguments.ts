@@ -12,12 +12,19 @@ export function httpUrl(text: string): string {
   throw new InvalidArgumentError("Expected an http or https URL.");
 }
 
+/** URLs with commas between them. */
+export function urls(text: string): readonly string[] {
+  return text.split(",").map((each) => httpUrl(each.trim()));
+}
+
 /** @throws InvalidArgumentError */
 export function wholeNumber(text: string, min: number, max: number): number {
   const value = /^\d{1,6}$/.test(text) ? Number(text) : Number.NaN;
   if (value >= min && value <= max) return value;
   throw new InvalidArgumentError(`Expected a whole number from ${min} to ${max}.`);
 }
+
+export const percent = (text: string): number => wholeNumber(text, 0, 100);
 
 /** @returns the address in lower case. @throws InvalidArgumentError */
 export function address(text: string): string {
@@ -31,6 +38,12 @@ export function dataDirOption(about: string): Option {
     .env("DSTACK_CLUSTER_DATA_DIR")
     .default(".cluster")
     .argParser(folder);
+}
+
+/** Names a cluster of containers, in place of `dataDirOption`. */
+export function composeOption(): Option {
+  const about = "the project name of a cluster of `docker compose up`";
+  return new Option("--compose <project>", about).conflicts("dataDir");
 }
 
 /** The caller's token, for a cluster with permissions turned on. */

@@ -33,16 +33,12 @@ export type Task =
 /** @throws UsageError; HelpWanted for `--help` */
 export function parseDeploymentOptions(args: readonly string[]): Where & { readonly task: Task } {
   let task: Task | null = null;
-  const deployment = commandFor((chosen) => {
+  const deployment = command((chosen) => {
     task = chosen;
   });
   deployment.parse(args, { from: "user" });
   if (task === null) throw deployment.error("error: expected a command, such as list; see --help");
   return { ...deployment.opts<Where>(), task };
-}
-
-export function command(): Command {
-  return commandFor(() => undefined);
 }
 
 const noExec =
@@ -151,7 +147,7 @@ function addChanges(deployment: Command, decide: Decide): void {
   dryRun("plan", "what `run` with the same options would start and stop");
 }
 
-function commandFor(decide: Decide): Command {
+export function command(decide: Decide = () => undefined): Command {
   const deployment = withCluster(newCommand(usage));
   addLooks(deployment, decide);
   addChanges(deployment, decide);

@@ -1,7 +1,7 @@
 /** The command line of `fault`. */
 
 import { type Command, Option } from "commander";
-import { dataDirOption, wholeNumber } from "../../lib/arguments.ts";
+import { composeOption, dataDirOption, wholeNumber } from "../../lib/arguments.ts";
 import { newCommand } from "../../lib/command.ts";
 import type { Action } from "./action.ts";
 import {
@@ -59,7 +59,7 @@ const examples = [
 /** @throws UsageError; HelpWanted for `--help` */
 export function parseFaultOptions(args: readonly string[]): FaultOptions {
   let action: Action | null = null;
-  const fault = commandFor((chosen) => {
+  const fault = command((chosen) => {
     action = chosen;
   });
   fault.parse(args, { from: "user" });
@@ -69,11 +69,7 @@ export function parseFaultOptions(args: readonly string[]): FaultOptions {
   return { ...rest, project: compose, dataDirIsDefault, action };
 }
 
-export function command(): Command {
-  return commandFor(() => undefined);
-}
-
-function commandFor(decide: (action: Action) => void): Command {
+export function command(decide: (action: Action) => void = () => undefined): Command {
   const fault = newCommand({
     name: "fault",
     description: "Injects one fault into a running cluster.",
@@ -82,12 +78,7 @@ function commandFor(decide: (action: Action) => void): Command {
     ends: ["done", "refused, failed or no reaction in time"],
   })
     .addOption(dataDirOption("the data directory of a cluster of `start`"))
-    .addOption(
-      new Option(
-        "--compose <project>",
-        "the project name of a cluster of `docker compose up`",
-      ).conflicts("dataDir"),
-    )
+    .addOption(composeOption())
     .addOption(new Option("--no-wait", "do not wait until the cluster has reacted"))
     .addOption(
       new Option("--timeout <seconds>", "how long to wait for that")

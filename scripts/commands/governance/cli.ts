@@ -56,18 +56,14 @@ export type Task =
 /** @throws UsageError; HelpWanted for `--help` */
 export function parseGovernanceOptions(args: readonly string[]): Place & { readonly task: Task } {
   let task: Task = { kind: "follow", replace: false };
-  const governance = commandFor((chosen) => {
+  const governance = command((chosen) => {
     task = chosen;
   });
   governance.parse(args, { from: "user" });
   return { ...governance.opts<Place>(), task };
 }
 
-export function command(): Command {
-  return commandFor(() => undefined);
-}
-
-function commandFor(decide: (task: Task) => void): Command {
+export function command(decide: (task: Task) => void = () => undefined): Command {
   const unnamed = newCommand({
     name: "governance",
     description:

@@ -12,7 +12,9 @@ import {
   dataDirOption,
   folder,
   httpUrl,
+  percent,
   tokenOption,
+  urls,
   variable,
   wei,
   wholeNumber,
@@ -45,7 +47,7 @@ the job is confirmed, or back to its creator; anyone may bring those signatures 
 /** @throws UsageError; HelpWanted for `--help` */
 export function parseJobOptions(args: readonly string[]): JobOptions {
   let task: Task | null = null;
-  const job = commandFor((chosen) => {
+  const job = command((chosen) => {
     task = chosen;
   });
   job.parse(args, { from: "user" });
@@ -53,11 +55,7 @@ export function parseJobOptions(args: readonly string[]): JobOptions {
   return { ...job.opts<Where>(), task };
 }
 
-export function command(): Command {
-  return commandFor(() => undefined);
-}
-
-function commandFor(decide: (task: Task) => void): Command {
+export function command(decide: (task: Task) => void = () => undefined): Command {
   const bare = newCommand({
     name: "job",
     description: "Has work done by a cluster's market, and paid by proof.",
@@ -324,13 +322,7 @@ function futureSeconds(text: string): number {
   throw new InvalidArgumentError("Expected a time in the future, such as 2030-01-31T22:00Z.");
 }
 
-const percent = (text: string): number => wholeNumber(text, 0, 100);
-
 const listed = (text: string, before: readonly string[]): readonly string[] => [...before, text];
-
-function urls(text: string): readonly string[] {
-  return text.split(",").map((each) => httpUrl(each.trim()));
-}
 
 function jobId(text: string): string {
   if (/^[cj][1-9]\d{0,15}$/.test(text)) return text;

@@ -18,17 +18,11 @@ export type StartOptions = Wishes & {
   readonly inBackground: boolean;
 };
 
-type Parsed = {
+type Parsed = Omit<StartOptions, keyof Wishes> & {
   readonly nodes?: number;
   readonly basePort?: number;
   readonly tls?: boolean;
   readonly blockTime?: number;
-  readonly dataDir: string;
-  readonly fresh: boolean;
-  readonly detach: boolean;
-  readonly faults: boolean;
-  readonly governance: boolean;
-  readonly inBackground: boolean;
 };
 
 const blockTimeSecondsMax = 3_600;

@@ -56,7 +56,7 @@ With permissions on, pass --user and set ETCDCTL_PASSWORD, or pass --token, as \
 /** @throws UsageError; HelpWanted for `--help` */
 export function parseStoreOptions(args: readonly string[]): StoreOptions {
   let task: Task | null = null;
-  const store = commandFor((chosen) => {
+  const store = command((chosen) => {
     task = chosen;
   });
   store.parse(args, { from: "user" });
@@ -64,11 +64,7 @@ export function parseStoreOptions(args: readonly string[]): StoreOptions {
   return { ...store.opts<Omit<StoreOptions, "task">>(), task };
 }
 
-export function command(): Command {
-  return commandFor(() => undefined);
-}
-
-function commandFor(decide: (task: Task) => void): Command {
+export function command(decide: (task: Task) => void = () => undefined): Command {
   const store = newCommand({
     name: "store",
     description: "Saves the keys of a cluster or an etcd, and restores them to either.",

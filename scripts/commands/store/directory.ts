@@ -22,7 +22,7 @@ import { visitKeys } from "../../../node/src/store/keyspace.ts";
 import { finish } from "../../../node/src/store/steps.ts";
 import { UsageError } from "../../lib/command.ts";
 import { complain } from "../../lib/terminal.ts";
-import type { Saved } from "./file.ts";
+import { base64, type Saved } from "./file.ts";
 import { type FormerCounter, formerCounterOf } from "./formerCounter.ts";
 
 export type Stored = {
@@ -145,10 +145,6 @@ function readFormer(directory: string): Read {
 
 function commandOf({ index, term, timeMs, body }: Entry): CommandEntry[] {
   return body.kind === "command" ? [{ index, term, timeMs, payload: body.payload }] : [];
-}
-
-function base64(bytes: string): string {
-  return Buffer.from(bytes, "latin1").toString("base64");
 }
 
 /** A lease's number, as etcd's JSON has it. */

@@ -18,6 +18,11 @@ export type Saved = {
   readonly lease?: string;
 };
 
+/** @param bytes one character a byte */
+export function base64(bytes: string): string {
+  return Buffer.from(bytes, "latin1").toString("base64");
+}
+
 const format = "dstack-cluster store, version 1";
 
 /**

@@ -9,6 +9,7 @@ import { readFormerState, windowEntries } from "../../../node/src/commands/forme
 import { decodeRequest } from "../../../node/src/commands/request.ts";
 import type { FormerEntry } from "../../../node/src/storage/firstRelease.ts";
 import type { Etcd } from "./etcd.ts";
+import { base64 } from "./file.ts";
 import { RestoreError } from "./restore.ts";
 
 type Keyed = {
@@ -82,7 +83,7 @@ type Counter = { readonly value?: string; readonly version: string };
  */
 export async function restoreCounter(etcd: Etcd, former: FormerCounter): Promise<void> {
   const steps = stepsOf(former);
-  const key = Buffer.from(counterKey, "latin1").toString("base64");
+  const key = base64(counterKey);
   const { kvs = [] } = (await etcd.ask("kv/range", { key })) as { readonly kvs?: Counter[] };
   const [held] = kvs;
   const made = Number(held?.version ?? 0);

@@ -3,7 +3,7 @@ import { bytesOf, startingWith } from "../../../node/src/store/bytes.ts";
 import { toUtf8 } from "../../../node/src/store/utf8.ts";
 import type { Stored } from "./directory.ts";
 import type { Etcd } from "./etcd.ts";
-import type { Saved } from "./file.ts";
+import { base64, type Saved } from "./file.ts";
 import { countLeftOut, type LeftOut, servicesPrefix } from "./leftOut.ts";
 
 type KeyValue = { readonly key: string; readonly value?: string; readonly lease?: string };
@@ -108,8 +108,4 @@ export function chooseKeys(
     for (const { key } of all) if (!isAskedFor(key, prefix)) countLeftOut(leftOut, key);
   }
   return { revision, keys, leftOut };
-}
-
-function base64(bytes: string): string {
-  return Buffer.from(bytes, "latin1").toString("base64");
 }

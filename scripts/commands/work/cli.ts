@@ -6,7 +6,9 @@ import {
   cores,
   dataDirOption,
   httpUrl,
+  percent,
   tokenOption,
+  urls,
   wei,
   wholeNumber,
 } from "../../lib/arguments.ts";
@@ -145,8 +147,6 @@ function withPolicy(command: Command): Command {
   return command;
 }
 
-const percent = (text: string) => wholeNumber(text, 0, 100);
-
 function hours(text: string): NonNullable<Policy["hours"]> {
   const [, from = "", to = ""] = /^(\d{1,2})-(\d{1,2})$/.exec(text) ?? [];
   const range = { from: Number(from), to: Number(to) };
@@ -163,10 +163,6 @@ export function lent({ share, cpu, memory }: Pick<Parsed, "share" | "cpu" | "mem
 }
 
 const halfOfMemory = () => Math.floor(totalmem() / mebibyte / 2);
-
-function urls(text: string): readonly string[] {
-  return text.split(",").map((each) => httpUrl(each.trim()));
-}
 
 function megabytes(text: string): number {
   const [, digits, unit] = /^(\d+)([mg])b?$/i.exec(text) ?? [];

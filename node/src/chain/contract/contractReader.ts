@@ -177,7 +177,7 @@ function blockOf({ number, hash, timestamp }: Header): Block {
   return { number, hash, timestampMs: timestamp * 1_000 };
 }
 
-function tagOf(number: bigint): string {
+export function tagOf(number: bigint): string {
   return `0x${number.toString(16)}`;
 }
 

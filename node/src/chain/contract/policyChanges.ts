@@ -6,6 +6,7 @@ import { z } from "zod";
 import { membershipAbi } from "../abi/membership.abi.ts";
 import { answerAs, type Endpoint, RpcRefusal } from "../endpoints/rpc.ts";
 import { ChainError } from "../errors.ts";
+import { tagOf } from "./contractReader.ts";
 
 /** Events for everything that `readAdmission` reads. */
 const events = [
@@ -54,8 +55,4 @@ function reasonOf(reason: unknown): unknown {
   if (!(reason instanceof RpcRefusal)) return reason;
   const text = `eth_getLogs was refused: ${reason.message}`;
   return new ChainError({ code: "chain.unreachable", reason: text }, text, { cause: reason });
-}
-
-function tagOf(number: bigint): string {
-  return `0x${number.toString(16)}`;
 }

@@ -2,7 +2,8 @@
 import { quoted } from "../../errors.ts";
 import { snakeCase } from "../../framework/alias.ts";
 import { type Bytes, bytesOf } from "../../store/bytes.ts";
-import { RequestError } from "./problem.ts";
+import { invalid } from "./jsonBody.ts";
+import type { RequestError } from "./problem.ts";
 
 export type Query = ReadonlyMap<string, string>;
 
@@ -94,8 +95,4 @@ export function bytesIn(search: string, name: string): Bytes {
 function refuse(query: Query, name: string, expected: string): RequestError {
   const given = quoted(query.get(name));
   return invalid(name, `query parameter ${name}: expected ${expected}, got ${given}`);
-}
-
-function invalid(name: string, message: string): RequestError {
-  return new RequestError({ code: "request.invalid", name }, message);
 }

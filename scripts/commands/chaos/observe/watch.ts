@@ -1,4 +1,6 @@
 /** Watches the nodes while a run goes on: who leads, who serves. */
+
+import { setTimeout as delay } from "node:timers/promises";
 import { z } from "zod";
 import type { SubjectNode } from "../../../testbed/subject.ts";
 import { call } from "../clients/call.ts";
@@ -57,7 +59,7 @@ export function watchNodes(nodes: readonly SubjectNode[], nowNs: () => number): 
   async function keepLooking(node: number, url: string): Promise<void> {
     while (!abort.signal.aborted) {
       await look(node, url);
-      await pause(everyMs, abort.signal);
+      await delay(everyMs, undefined, { signal: abort.signal }).catch(() => undefined);
     }
   }
 
@@ -75,16 +77,4 @@ export function watchNodes(nodes: readonly SubjectNode[], nowNs: () => number): 
       await Promise.all(watching);
     },
   };
-}
-
-function pause(ms: number, signal: AbortSignal): Promise<void> {
-  return new Promise((resolve) => {
-    const timer = setTimeout(done, ms);
-    function done() {
-      clearTimeout(timer);
-      signal.removeEventListener("abort", done);
-      resolve();
-    }
-    signal.addEventListener("abort", done, { once: true });
-  });
 }
