@@ -164,7 +164,7 @@ contract ClusterGovernorTest is GovernanceTest {
         cancel(its);
         expectState(id, IGovernor.ProposalState.Canceled);
 
-        // Of another contract, or of another function of the governor's.
+        // These proposals call another contract, or another function of the governor.
         its = toSet(2000);
         id = carry(its);
         vm.prank(GUARDIAN);

@@ -169,7 +169,7 @@ contract ClusterStakingTest is GovernanceTest {
         skip(1 days);
         assertEq(staking.rewardOf(STRANGER), 5 ether);
 
-        // Whoever asks: to the account alone. It keeps what it earned when its stake goes.
+        // Anyone may claim, but only the account is paid. It keeps its rewards when it is slashed.
         vm.prank(address(timelock));
         staking.slash(ALICE, type(uint256).max);
         vm.prank(BOB);

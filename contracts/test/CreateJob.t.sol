@@ -73,7 +73,7 @@ contract CreateJobTest is JobBookTest {
         );
         spec.reward = 1e12;
         createAs(spec);
-        // Of tokens it knows no worth.
+        // The book does not know what tokens are worth, so the minimum does not apply.
         (spec.token, spec.reward) = (address(token), 1);
         createAs(spec);
     }

@@ -36,7 +36,7 @@ contract DeploymentBookTest is ClusterTest {
         string[5] memory images = [
             "",
             "ghcr.io/dao/shop:latest",
-            // Of no image.
+            // A digest without an image's name.
             DIGEST,
             string.concat("shop:", DIGEST, "0"),
             // As long as one with a digest.

@@ -28,7 +28,7 @@ abstract contract GasTest is ClusterTest {
     uint256 private newTokenId;
     Checkpoint private checkpoint;
     ReceiptVerifier private verifier;
-    /// Of a state of a million keys.
+    /// A value that is proven in a state with a million keys.
     bytes private value;
     Checkpoint private ofValue;
     bytes private signedValue;

@@ -12,7 +12,7 @@ contract GasOfJobsTest is JobBookTest {
     JobSpec private spec;
     uint256 private id;
     bytes private proof;
-    /// Whose fee stakes share.
+    /// A job that pays a fee to the stakers.
     uint256 private paying;
     bytes private proofOfPaying;
 
@@ -26,7 +26,7 @@ contract GasOfJobsTest is JobBookTest {
         book.setFee(100, staking);
         paying = create(address(0));
         proofOfPaying = abi.encode(proofFor(paying, confirmed(WORKER)));
-        // Who refuses coins claims them later.
+        // A worker that refuses coins can claim them later.
         uint256 earlier = create(address(0));
         vm.etch(STRANGER, hex"fe");
         settle(earlier, STRANGER, proofFor(earlier, confirmed(STRANGER)));

@@ -13,8 +13,8 @@ import {ClusterTest} from "./support/ClusterTest.sol";
 import {PassingReceiver, ReenteringOwner, Refuser} from "./support/Receivers.sol";
 
 contract MintTest is ClusterTest {
-    /// @notice Whoever holds a token can assign it to another's new node, which registers with it: when the
-    /// token is revoked, that node goes with it.
+    /// @notice A token's holder can assign it to someone else's new node, which then registers with it.
+    /// Revoking the token removes that node.
     function test_refusesWhoeverIsNotTheOwner() public {
         bytes memory reason =
             abi.encodeWithSelector(Ownable.OwnableUnauthorizedAccount.selector, STRANGER);

@@ -16,7 +16,7 @@ contract VerifyStateTest is ClusterTest {
     }
 
     uint256 private constant STATES = 5;
-    /// Of 40 keys.
+    /// The index of the largest state, which has 40 keys.
     uint256 private constant LARGEST = 4;
     string private json;
     ReceiptVerifier private verifier;

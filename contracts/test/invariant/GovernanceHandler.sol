@@ -115,7 +115,7 @@ contract GovernanceHandler is ProposalTest {
         doCarry(which, late);
         doVote(0, which, 1);
         doVote(1, which, 1);
-        // Who votes for harm leaves in the same minute.
+        // An account that votes for harm unstakes in the same minute.
         if (late % 4 == 0) doUnstake(1, type(uint256).max);
         doCarry(which, type(uint256).max);
         doCarry(which, late);
@@ -189,7 +189,8 @@ contract GovernanceHandler is ProposalTest {
         }
     }
 
-    /// @dev Whoever voted for it still has that much to lose after two more votes in a row, begun now.
+    /// @dev Each account that voted for the proposal must still have that much to lose after two more
+    /// votes in a row, begun now.
     function judge(uint256 id) private {
         uint256 one = governor.votingDelay() + governor.votingPeriod()
             + governor.lateQuorumVoteExtension() + timelock.getMinDelay();

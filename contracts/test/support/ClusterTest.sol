@@ -238,7 +238,7 @@ abstract contract ClusterTest is TestBase, StdAssertions, StdUtils {
         return digestOf("DstackMembershipNFT", "2", chainId, verifyingContract, structHash);
     }
 
-    /// @notice Of another contract than the membership's.
+    /// @notice The digest to sign for a contract other than the membership contract.
     function digestFor(string memory name, address verifyingContract, bytes32 structHash)
         internal
         view

@@ -23,7 +23,7 @@ abstract contract JobBookTest is ClusterTest {
         bytes signatures;
     }
 
-    /// Of a state with a million keys.
+    /// The length of a proof's path in a state with a million keys.
     uint256 private constant PATH_LENGTH = 21;
 
     address internal immutable CREATOR = vm.addr(uint256(keccak256("creator")));

@@ -21,7 +21,7 @@ abstract contract ProposalTest is GovernanceTest {
         return Proposal(new address[](actions), new uint256[](actions), new bytes[](actions), why);
     }
 
-    /// @notice Of one action.
+    /// @notice A proposal with one action.
     function toCall(address target, bytes memory call, string memory why)
         internal
         pure
