@@ -9,9 +9,9 @@ import {
   type OpenMembership,
   validBoot,
 } from "../../../node/src/consensus/state/membership.ts";
+import { a, b, c } from "./boots.ts";
 import { bootOf, chain, coldAfter, command, rosterOfBoots, termStart, viewOf } from "./support.ts";
 
-const [a, b, c] = [bootOf(0), bootOf(1), bootOf(2)] as const;
 const genesis = rosterOfBoots([a, b, c]);
 const start = termStart(genesis);
 const rejoinOf = (slot: number, ordinal: number) => {

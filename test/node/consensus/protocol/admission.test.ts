@@ -3,9 +3,9 @@ import { expect, test } from "vitest";
 import type { ContractView } from "../../../../node/src/consensus/state/contractView.ts";
 import type { Boot } from "../../../../node/src/consensus/state/ids.ts";
 import { step } from "../../../../node/src/consensus/step.ts";
+import { a, b, c, d, d2 } from "../boots.ts";
 import {
   ackOf,
-  bootOf,
   hear,
   lastOf,
   messagesOf,
@@ -22,24 +22,14 @@ import {
   viewOf,
   voteOf,
 } from "../support.ts";
-import { type Cluster, serving } from "./cluster.ts";
+import { withLearner } from "./cluster.ts";
 
-const [a, b, c, d, _e] = [bootOf(0), bootOf(1), bootOf(2), bootOf(3), bootOf(4)] as const;
-const d2 = bootOf(3, 2);
 const three = rosterOfBoots([a, b, c]);
 const view = viewOf(three, 1, a);
 const waiting = (one: Boot): ContractView => ({
   ...view,
   pending: [{ slot: 3, id: one.member, bootKey: one.bootKey }],
 });
-
-/** Three members led by A, and D, which registered later. The contract lists D once the test calls `show`. */
-function withLearner(): Cluster {
-  const cluster = serving([a, b, c]);
-  cluster.start(d);
-  cluster.take(d, { kind: "registered" });
-  return cluster;
-}
 
 test("11.1 the leader streams the log to a pending node", () => {
   const cluster = withLearner();

@@ -2,13 +2,13 @@
 import { expect, test } from "vitest";
 import type { Send } from "../../../../node/src/consensus/effect.ts";
 import type { Entry } from "../../../../node/src/consensus/state/entry.ts";
-import { type Boot, term } from "../../../../node/src/consensus/state/ids.ts";
+import { term } from "../../../../node/src/consensus/state/ids.ts";
 import { origin, type Position } from "../../../../node/src/consensus/state/log.ts";
 import type { Replica } from "../../../../node/src/consensus/state/replica.ts";
 import { step } from "../../../../node/src/consensus/step.ts";
+import { a, a2, b, b2, c, d, e } from "../boots.ts";
 import {
   appendOf,
-  bootOf,
   chain,
   command,
   hear,
@@ -28,15 +28,12 @@ import {
   viewOf,
 } from "../support.ts";
 
-const [a, b, c, d, e] = [bootOf(0), bootOf(1), bootOf(2), bootOf(3), bootOf(4)] as const;
-const [a2, b2] = [bootOf(0, 2), bootOf(1, 2)] as const;
 const three = rosterOfBoots([a, b, c]);
 const five = rosterOfBoots([a, b, c, d, e]);
 
 const holds = (entries: readonly Entry[]): { last: Position } => ({ last: lastOf(entries) });
-const startOf = (boots: readonly Boot[]) => termStart(boots);
 
-const first = chain([[1, startOf([a, b, c, d, e])]]);
+const first = chain([[1, termStart([a, b, c, d, e])]]);
 /** All entries are of term 1. It is longer than `later`. */
 const longer = [
   ...first,
@@ -54,7 +51,7 @@ const later = [
   ...first,
   ...chain(
     [
-      [2, startOf([a, b, c, d, e])],
+      [2, termStart([a, b, c, d, e])],
       [2, command(4)],
     ],
     lastOf(first),
@@ -182,7 +179,7 @@ test("4.10 after four suspicion times a log that was set aside is tried again", 
   expect(messagesOf(again.effects, "fetch", c)).toHaveLength(1);
 });
 
-const begun = chain([[1, startOf([a, b, c])]]);
+const begun = chain([[1, termStart([a, b, c])]]);
 const rejoined = [...begun, ...chain([[1, { kind: "rejoin", ...b2 }]], lastOf(begun))];
 const view2 = viewOf(three, 2, a);
 

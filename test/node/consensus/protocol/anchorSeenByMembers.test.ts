@@ -4,11 +4,9 @@
  */
 import { expect, test } from "vitest";
 import { hash } from "../../../../node/src/consensus/state/ids.ts";
-import { bootOf, coldAfter, genesisOf, ofKind, rosterOfBoots, viewOf } from "../support.ts";
+import { a, a2, b, b2, c, c2 } from "../boots.ts";
+import { coldAfter, genesisOf, ofKind, rosterOfBoots, viewOf } from "../support.ts";
 import { serving } from "./cluster.ts";
-
-const [a, b, c] = [bootOf(0), bootOf(1), bootOf(2)] as const;
-const [a2, b2, c2] = [bootOf(0, 2), bootOf(1, 2), bootOf(2, 2)] as const;
 
 test("10.8 members do not go on from logs that end before the anchor which they see themselves", () => {
   const roster = rosterOfBoots([a, b, c]);

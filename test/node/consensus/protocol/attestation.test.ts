@@ -2,10 +2,10 @@
 import { expect, test } from "vitest";
 import type { Input } from "../../../../node/src/consensus/input.ts";
 import type { Boot } from "../../../../node/src/consensus/state/ids.ts";
+import { a, b, c, d } from "../boots.ts";
 import { bootOf, ofKind, propose, rosterOfBoots, viewOf } from "../support.ts";
 import { type Cluster, serving } from "./cluster.ts";
 
-const [a, b, c, d] = [bootOf(0), bootOf(1), bootOf(2), bootOf(3)] as const;
 const three = rosterOfBoots([a, b, c]);
 const view = viewOf(three, 1, a);
 

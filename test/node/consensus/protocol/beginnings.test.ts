@@ -14,9 +14,9 @@ import {
 import type { Replica } from "../../../../node/src/consensus/state/replica.ts";
 import { step } from "../../../../node/src/consensus/step.ts";
 import { sha256Tree } from "../../../../node/src/storage/digest.ts";
+import { a, a2, b, b2, c, c2 } from "../boots.ts";
 import {
   appendOf,
-  bootOf,
   chain,
   coldAfter,
   command,
@@ -40,8 +40,6 @@ import {
   viewOf,
 } from "../support.ts";
 
-const [a, b, c] = [bootOf(0), bootOf(1), bootOf(2)] as const;
-const [a2, b2, c2] = [bootOf(0, 2), bootOf(1, 2), bootOf(2, 2)] as const;
 const roster = rosterOfBoots([a, b, c]);
 const view = viewOf(roster, 1, a);
 const genesis = genesisOf(roster);

@@ -4,8 +4,8 @@ import type { Checkpoint } from "../../../../node/src/consensus/checkpoints/chec
 import { type Boot, hash, noHash } from "../../../../node/src/consensus/state/ids.ts";
 import type { Replica } from "../../../../node/src/consensus/state/replica.ts";
 import { step } from "../../../../node/src/consensus/step.ts";
+import { a, b, c, d } from "../boots.ts";
 import {
-  bootOf,
   coldAfter,
   connect,
   genesisOf,
@@ -21,7 +21,6 @@ import {
 } from "../support.ts";
 import { type Cluster, serving } from "./cluster.ts";
 
-const [a, b, c, d] = [bootOf(0), bootOf(1), bootOf(2), bootOf(3)] as const;
 const view = viewOf(rosterOfBoots([a, b, c]), 1, a);
 const checkpointAt = (index: number, changes: Partial<Checkpoint> = {}): Checkpoint => ({
   beginning: genesisOf(view.roster),

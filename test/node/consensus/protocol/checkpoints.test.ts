@@ -2,8 +2,8 @@
 import { expect, test } from "vitest";
 import type { Checkpoint } from "../../../../node/src/consensus/checkpoints/checkpoint.ts";
 import { hash } from "../../../../node/src/consensus/state/ids.ts";
+import { a, b, c } from "../boots.ts";
 import {
-  bootOf,
   genesisOf,
   hear,
   messagesOf,
@@ -15,7 +15,6 @@ import {
 } from "../support.ts";
 import { type Cluster, serving } from "./cluster.ts";
 
-const [a, b, c, _d] = [bootOf(0), bootOf(1), bootOf(2), bootOf(3)] as const;
 const roster = rosterOfBoots([a, b, c]);
 const stateHash = hash("5e".repeat(32));
 const kindsOf = (cluster: Cluster) => cluster.replica(a).log.shared.map(({ body }) => body.kind);

@@ -15,6 +15,7 @@ import {
   type Setup,
 } from "../../../../node/src/consensus/state/replica.ts";
 import { step } from "../../../../node/src/consensus/step.ts";
+import { a, b, c, d } from "../boots.ts";
 import {
   durable,
   hear,
@@ -121,6 +122,14 @@ export function serving(boots: readonly Boot[], changes: Partial<Setup> = {}): C
   cluster.show(viewOf(rosterOfBoots(boots), 1, boots[0] as Boot));
   cluster.deliver();
   cluster.forget();
+  return cluster;
+}
+
+/** Three members led by A, and D, which registered later. The contract lists D once the test calls `show`. */
+export function withLearner(): Cluster {
+  const cluster = serving([a, b, c]);
+  cluster.start(d);
+  cluster.take(d, { kind: "registered" });
   return cluster;
 }
 

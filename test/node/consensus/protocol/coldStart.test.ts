@@ -4,6 +4,7 @@ import type { Entry } from "../../../../node/src/consensus/state/entry.ts";
 import { type Boot, noBoot, term } from "../../../../node/src/consensus/state/ids.ts";
 import type { Setup } from "../../../../node/src/consensus/state/replica.ts";
 import { step } from "../../../../node/src/consensus/step.ts";
+import { a, a2, b, b2, b3, c, c2, d, d2 } from "../boots.ts";
 import {
   appendOf,
   bootOf,
@@ -26,10 +27,7 @@ import {
 } from "../support.ts";
 import { serving } from "./cluster.ts";
 
-const [a, b, c, d] = [bootOf(0), bootOf(1), bootOf(2), bootOf(3)] as const;
-const [a2, b2, c2, d2] = [bootOf(0, 2), bootOf(1, 2), bootOf(2, 2), bootOf(3, 2)] as const;
 const roster = rosterOfBoots([a, b, c]);
-const startOf = (...boots: readonly Boot[]) => termStart(boots);
 const recovering = (entries: readonly Entry[] = []) =>
   ({ status: "recovering", last: lastOf(entries) }) as const;
 
@@ -61,7 +59,7 @@ function requestOf(
   waitedMs = 500,
 ) {
   const promised = { term: term(1), leaderBootKey: a.bootKey, rosterHash: roster.hash };
-  const entries = chain([[1, startOf(...members)]]);
+  const entries = chain([[1, termStart(members)]]);
   const view = viewOf(rosterOfBoots(members), 1, a);
   const leader = restarted(a2, { promised, entries }, view, [], changes);
   const heard = reports.map(([from, report]) => hear(from, report));
@@ -96,7 +94,6 @@ test("10.2 who has not seen the term yet may be normal in it", () => {
 });
 
 test("10.2 where a named boot is gone and a quorum is normal, leadership goes to whoever is left", () => {
-  const b3 = bootOf(1, 3);
   const before = viewOf(roster, 1, b);
   const entries = chain([[1, termStart(roster)]]);
   const last = lastOf(entries);
@@ -139,7 +136,7 @@ test("10.2 a boot that the log has replaced is not normal, whatever it says", ()
 });
 
 test("10.2 boots are judged by the log that the promises bring, not by what the leader's own disk adds", () => {
-  const begun = chain([[1, startOf(a, b, c)]]);
+  const begun = chain([[1, termStart([a, b, c])]]);
   const rejoined = [...begun, ...chain([[1, { kind: "rejoin", ...c2 }]], lastOf(begun))];
   const named = rosterOfBoots([a, b2, c]);
   // A cold start that came to nothing. It named a boot of C that had already been replaced.
@@ -158,7 +155,7 @@ test("10.2 boots are judged by the log that the promises bring, not by what the 
 });
 
 test("10.2 an earlier roster in play counts too", () => {
-  const [start] = chain([[1, startOf(a, c, d)]]);
+  const [start] = chain([[1, termStart([a, c, d])]]);
   const before = viewOf(rosterOfBoots([a, c, d]), 1, c);
   const view = viewOf(rosterOfBoots([a, b]), 2, a, before.roster);
   const entries = start === undefined ? [] : [start];

@@ -1,10 +1,8 @@
 /** protocol.md, 10.2: a change of members that no quorum of the former members can settle any more. */
 import { expect, test } from "vitest";
-import { bootOf, ofKind, propose, rosterOfBoots, viewOf } from "../support.ts";
+import { a, a2, b, b2, c, d } from "../boots.ts";
+import { ofKind, propose, rosterOfBoots, viewOf } from "../support.ts";
 import { serving } from "./cluster.ts";
-
-const [a, b, c, d] = [bootOf(0), bootOf(1), bootOf(2), bootOf(3)] as const;
-const [a2, b2] = [bootOf(0, 2), bootOf(1, 2)] as const;
 
 test("10.2 a boot with a longer log does not keep a leader from the cold start that its promises show to be needed", () => {
   const cluster = serving([a, b, c, d]);

@@ -5,21 +5,10 @@
 import { expect, test } from "vitest";
 import { nameOfLog } from "../../../../node/src/consensus/state/beginning.ts";
 import { hash, noHash } from "../../../../node/src/consensus/state/ids.ts";
-import {
-  bootOf,
-  coldAfter,
-  nothing,
-  ofKind,
-  propose,
-  rosterOfBoots,
-  sha256,
-  viewOf,
-} from "../support.ts";
+import { a, a2, b, b2, c } from "../boots.ts";
+import { coldAfter, nothing, ofKind, propose, rosterOfBoots, sha256, viewOf } from "../support.ts";
 import { serving } from "./cluster.ts";
 import { govern } from "./governed.ts";
-
-const [a, b, c] = [bootOf(0), bootOf(1), bootOf(2)] as const;
-const [a2, b2] = [bootOf(0, 2), bootOf(1, 2)] as const;
 
 test("3.2 members sign checkpoints again after a cold start that came to nothing", () => {
   const cluster = serving([a, b, c]);

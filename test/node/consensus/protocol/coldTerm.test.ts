@@ -4,7 +4,7 @@ import { emptyFrontier, extend } from "../../../../node/src/consensus/checkpoint
 import type { Refusal } from "../../../../node/src/consensus/message.ts";
 import type { ContractView } from "../../../../node/src/consensus/state/contractView.ts";
 import type { Entry } from "../../../../node/src/consensus/state/entry.ts";
-import { type Boot, mandate, term } from "../../../../node/src/consensus/state/ids.ts";
+import { mandate, term } from "../../../../node/src/consensus/state/ids.ts";
 import {
   closedMembership,
   membershipAfter,
@@ -13,6 +13,7 @@ import {
 import type { Replica, Setup } from "../../../../node/src/consensus/state/replica.ts";
 import { step } from "../../../../node/src/consensus/step.ts";
 import { sha256Tree } from "../../../../node/src/storage/digest.ts";
+import { a, a2, a3, b, b2, b3, c, c2 } from "../boots.ts";
 import {
   ackOf,
   appendOf,
@@ -35,12 +36,9 @@ import {
 } from "../support.ts";
 import { serving } from "./cluster.ts";
 
-const [a, b, c, _d] = [bootOf(0), bootOf(1), bootOf(2), bootOf(3)] as const;
-const [a2, b2, c2, _d2] = [bootOf(0, 2), bootOf(1, 2), bootOf(2, 2), bootOf(3, 2)] as const;
 const roster = rosterOfBoots([a, b, c]);
-const startOf = (...boots: readonly Boot[]) => termStart(boots);
 const log = chain([
-  [1, startOf(a, b, c)],
+  [1, termStart([a, b, c])],
   [1, command(1)],
   [1, command(2)],
 ]);
@@ -62,7 +60,6 @@ test("10.4 any boot of a member that only an earlier roster lists may promise", 
 });
 
 test("10.4 another boot of a named member may not", () => {
-  const b3 = bootOf(1, 3);
   const fresh = step(restarted(b3, {}, cold, [a2]), hear(a2, prepareOf(cold)));
   expect(messagesOf(fresh.effects, "refusal", a2)).toMatchObject([{ reason: "recovering" }]);
 });
@@ -109,8 +106,8 @@ test("10.5 promises of boots that a cold start does not name do not count", () =
 
 /** C's removal is in the log, but not known to be committed. */
 const leaving = chain([
-  [1, startOf(a, b, c)],
-  [2, startOf(a, b)],
+  [1, termStart([a, b, c])],
+  [2, termStart([a, b])],
 ]);
 const smaller: ContractView = {
   ...coldAfter(viewOf(roster, 4, a), [a2, b2], 5),
@@ -220,7 +217,6 @@ test("10.7 where a cold start failed on the way, whoever leads next begins again
   expect(gatheredBy()?.stage).toBe("starting");
   const disk = cluster.crash(a2);
   cluster.deliver();
-  const a3 = bootOf(0, 3);
   cluster.start(a3, disk);
   cluster.pass(300);
   const next = { ...second, mandate: mandate(3), leader: b.member };

@@ -1,21 +1,11 @@
 /** protocol.md, 3.9: a promise on the disk binds the next boot, even if that has forgotten everything else. */
 import { expect, test } from "vitest";
 import { mandate, term } from "../../../../node/src/consensus/state/ids.ts";
-import {
-  bootOf,
-  coldAfter,
-  hear,
-  nothing,
-  ofKind,
-  propose,
-  rosterOfBoots,
-  viewOf,
-} from "../support.ts";
+import { a, a2, b, b2, b3, c } from "../boots.ts";
+import { coldAfter, hear, nothing, ofKind, propose, rosterOfBoots, viewOf } from "../support.ts";
 import { serving } from "./cluster.ts";
 import { govern } from "./governed.ts";
 
-const [a, b, c] = [bootOf(0), bootOf(1), bootOf(2)] as const;
-const [a2, b2, b3] = [bootOf(0, 2), bootOf(1, 2), bootOf(1, 3)] as const;
 const roster = rosterOfBoots([a, b, c]);
 
 test("3.9 a boot whose disk holds a later term takes nothing from an earlier one", () => {

@@ -4,11 +4,10 @@
 import { expect, test } from "vitest";
 import type { ContractView } from "../../../../node/src/consensus/state/contractView.ts";
 import { type Boot, mandate, term } from "../../../../node/src/consensus/state/ids.ts";
-import { bootOf, nothing, ofKind, propose, rosterOfBoots, viewOf } from "../support.ts";
+import { a, a2, b, c, c2 } from "../boots.ts";
+import { nothing, ofKind, propose, rosterOfBoots, viewOf } from "../support.ts";
 import { setCluster } from "./cluster.ts";
 
-const [a, b, c] = [bootOf(0), bootOf(1), bootOf(2)] as const;
-const [a2, c2] = [bootOf(0, 2), bootOf(2, 2)] as const;
 const genesis = viewOf(rosterOfBoots([a, b, c]), 1, a);
 
 test("11.4 nobody is removed while the rest do not hold what is committed", () => {

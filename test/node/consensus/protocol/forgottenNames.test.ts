@@ -9,10 +9,10 @@ import {
 } from "../../../../node/src/consensus/state/membership.ts";
 import { encodeFrame } from "../../../../node/src/transport/codec.ts";
 import { defaultLimits } from "../../../../node/src/transport/limits.ts";
+import { a, b, c } from "../boots.ts";
 import { ackOf, bootOf, chain, hear, rosterOfBoots, termStart } from "../support.ts";
 import { type Cluster, serving } from "./cluster.ts";
 
-const [a, b, c] = [bootOf(0), bootOf(1), bootOf(2)] as const;
 const restarts = Array.from({ length: namedMax + 100 }, (_, at) => bootOf(1, at + 2));
 const request = { kind: "rejoin-request", term: term(1) } as const;
 

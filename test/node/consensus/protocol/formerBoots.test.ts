@@ -1,12 +1,17 @@
-/** protocol.md, 3.8 and 10.7: a former boot that a cold start names does not know what its successor said. */
+/**
+ * protocol.md, 3.8, 4.12 and 10.7: an uncommitted cold term-start may replace a member's boot by a former one, which
+ * does not know what its successor said. The former boot's promise does not count, whether or not it has received that
+ * entry.
+ *
+ * Two of the five members (D and E) have bad hosts, which keep former processes running beside the new ones.
+ */
 import { expect, test } from "vitest";
 import type { ContractView } from "../../../../node/src/consensus/state/contractView.ts";
 import { type Boot, mandate } from "../../../../node/src/consensus/state/ids.ts";
-import { bootOf, coldAfter, ofKind, propose } from "../support.ts";
-import { promiseByHand, serving } from "./cluster.ts";
-
-const [a, b, c, d, e] = [bootOf(0), bootOf(1), bootOf(2), bootOf(3), bootOf(4)] as const;
-const [a2, d2, e2] = [bootOf(0, 2), bootOf(3, 2), bootOf(4, 2)] as const;
+import { a, a2, b, b2, c, d, d2, e, e2 } from "../boots.ts";
+import { coldAfter, ofKind, propose } from "../support.ts";
+import { type Cluster, promiseByHand, serving } from "./cluster.ts";
+import { governUntilServing } from "./governed.ts";
 
 const ledBy = (view: ContractView, number: number, leader: Boot): ContractView => ({
   ...view,
@@ -14,16 +19,26 @@ const ledBy = (view: ContractView, number: number, leader: Boot): ContractView =
   leader: leader.member,
 });
 
-test("10.7 former boots are not normal by a cold term-start that only they and its leader hold", () => {
+const holds = (cluster: Cluster, one: Boot, byte: number): boolean =>
+  cluster
+    .replica(one)
+    .log.shared.slice(
+      0,
+      cluster.replica(one).log.last.index - cluster.replica(one).log.before.index,
+    )
+    .some(({ body }) => body.kind === "command" && body.payload[0] === byte);
+
+/** C leads the `second` mandate, and has asked for a cold start that names the former boots of D and E. */
+function namingFormerBoots() {
   const cluster = serving([a, b, c, d, e]);
   const genesis = cluster.replica(a).view as ContractView;
-  // The hosts of two members keep the old processes running, and start new ones, which rejoin.
+  // The hosts of D and E keep the old processes running, and start new ones, which rejoin.
   cluster.cut(d, e);
   for (const one of [d2, e2]) cluster.start(one);
   cluster.pass(1_000);
   for (const one of [d2, e2]) expect(cluster.replica(one).status).toBe("normal");
 
-  // Then they bring back the old processes, just as a third member restarts.
+  // They bring back the old processes, just as A restarts. C finds too few boots that remember.
   cluster.cut(d2, e2);
   cluster.start(a2, cluster.crash(a));
   cluster.mend(d, e);
@@ -33,6 +48,11 @@ test("10.7 former boots are not normal by a cold term-start that only they and i
   cluster.pass(5_000);
   const [asked] = ofKind(cluster.effects(c), "cold-start");
   expect(asked?.bootKeys).toEqual([a2, b, c, d, e].map(({ bootKey }) => bootKey));
+  return { cluster, second };
+}
+
+test("10.7 former boots are not normal by a cold term-start that only they and its leader hold", () => {
+  const { cluster, second } = namingFormerBoots();
 
   cluster.cut(a2, b);
   const cold = coldAfter(second, [a2, b, c, d, e], 3);
@@ -58,4 +78,50 @@ test("10.7 former boots are not normal by a cold term-start that only they and i
   cluster.show(ledBy(cold, 5, c));
   cluster.pass(1_000);
   expect(cluster.replica(c).leadership?.stage).not.toBe("active");
+});
+
+test("4.12 a former boot that an uncommitted entry puts back does not count as promising", () => {
+  const { cluster, second } = namingFormerBoots();
+
+  // All promise. The cold term-start reaches nobody, and C is cut off.
+  const cold = coldAfter(second, [a2, b, c, d, e], 3);
+  cluster.cut(a2, b, d, e);
+  cluster.show(cold);
+  promiseByHand(cluster, c, a2, b, d, e);
+  cluster.deliver();
+  expect(cluster.replica(c).leadership?.stage).toBe("starting");
+
+  // B goes on with the valid boots of D and E, and answers a client.
+  cluster.cut(c);
+  cluster.mend(b, d2, e2);
+  const fourth = ledBy(cold, 4, b);
+  cluster.show(fourth);
+  cluster.pass(1_000);
+  expect(cluster.replica(b).leadership?.stage).toBe("active");
+  cluster.take(b, propose(7));
+  cluster.deliver();
+  const { commitIndex, log } = cluster.replica(b);
+  expect(commitIndex).toBe(log.last.index);
+  expect(holds(cluster, b, 7)).toBe(true);
+
+  // B restarts. C leads next, and again reaches the former boots of D and E.
+  cluster.cut(d2, e2);
+  cluster.start(b2, cluster.crash(b));
+  const fifth = ledBy(fourth, 5, c);
+  cluster.show(fifth);
+  cluster.mend(c, b2);
+  cluster.pass(300);
+  for (let round = 0; round < 3; round += 1) {
+    if (cluster.replica(c).leadership?.stage === "gathering") promiseByHand(cluster, c, d, e);
+    cluster.pass(300);
+  }
+
+  // From here on all is well: each member has one process, and all can reach one another.
+  cluster.crash(d2);
+  cluster.crash(e2);
+  cluster.mend(a2, b2, c, d, e);
+  const leader =
+    governUntilServing(cluster, fifth, [a2, b2, c, d, e], 120_000) ??
+    expect.fail("expected the cluster to serve again");
+  expect(holds(cluster, leader, 7)).toBe(true);
 });

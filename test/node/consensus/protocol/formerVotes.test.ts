@@ -2,11 +2,9 @@
 import { expect, test } from "vitest";
 import type { Effect } from "../../../../node/src/consensus/effect.ts";
 import type { Boot, MemberId } from "../../../../node/src/consensus/state/ids.ts";
-import { bootOf, ofKind } from "../support.ts";
+import { a, b, b2, c } from "../boots.ts";
+import { ofKind } from "../support.ts";
 import { type Cluster, serving } from "./cluster.ts";
-
-const [a, b, c] = [bootOf(0), bootOf(1), bootOf(2)] as const;
-const b2 = bootOf(1, 2);
 
 /** Counts votes as Mandates.sol does: by member, until the vote is withdrawn or the mandate ends. */
 function count(voters: Set<MemberId>, by: Boot, effects: readonly Effect[]): void {

@@ -3,6 +3,7 @@ import { expect, test } from "vitest";
 import { type Boot, term } from "../../../../node/src/consensus/state/ids.ts";
 import { origin } from "../../../../node/src/consensus/state/log.ts";
 import { step } from "../../../../node/src/consensus/step.ts";
+import { a, a2, b, b2, c, c2, c3, d } from "../boots.ts";
 import {
   bootOf,
   chain,
@@ -23,7 +24,6 @@ import {
 } from "../support.ts";
 import { type Cluster, serving } from "./cluster.ts";
 
-const [a, b, c, d] = [bootOf(0), bootOf(1), bootOf(2), bootOf(3)] as const;
 const roster = rosterOfBoots([a, b, c]);
 const view = viewOf(roster, 1, a);
 const handOvers = (cluster: Cluster, by: Boot) => ofKind(cluster.effects(by), "hand-over");
@@ -66,7 +66,6 @@ test("8.10 so does one that lacks a quorum of an earlier roster that its term-st
 });
 
 test("8.10 in a cold start a leader gives way without any one member that it needs", () => {
-  const [a2, b2, c2, c3] = [bootOf(0, 2), bootOf(1, 2), bootOf(2, 2), bootOf(2, 3)] as const;
   const cluster = serving([a, b, c]);
   const disks = [a, b, c].map((one) => cluster.crash(one));
   for (const [at, one] of [a2, b2, c2].entries()) cluster.start(one, disks[at]);

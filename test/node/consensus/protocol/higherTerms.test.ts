@@ -7,6 +7,7 @@ import type { Refusal } from "../../../../node/src/consensus/message.ts";
 import type { ContractView } from "../../../../node/src/consensus/state/contractView.ts";
 import { type Boot, term } from "../../../../node/src/consensus/state/ids.ts";
 import { step } from "../../../../node/src/consensus/step.ts";
+import { a, a2, b, c, d } from "../boots.ts";
 import {
   appendOf,
   bootOf,
@@ -26,8 +27,6 @@ import {
 } from "../support.ts";
 import { type Cluster, serving } from "./cluster.ts";
 
-const [a, b, c, d] = [bootOf(0), bootOf(1), bootOf(2), bootOf(3)] as const;
-const a2 = bootOf(0, 2);
 const roster = rosterOfBoots([a, b, c]);
 const view = viewOf(roster, 1, a);
 

@@ -2,10 +2,10 @@
 import { expect, test } from "vitest";
 import { type Boot, term } from "../../../../node/src/consensus/state/ids.ts";
 import { step } from "../../../../node/src/consensus/step.ts";
+import { a, b, c, d, e } from "../boots.ts";
 import {
   ackOf,
   appendOf,
-  bootOf,
   chain,
   coldAfter,
   hear,
@@ -21,11 +21,9 @@ import {
   viewOf,
 } from "../support.ts";
 
-const [a, b, c, d, e] = [bootOf(0), bootOf(1), bootOf(2), bootOf(3), bootOf(4)] as const;
-const startOf = (...boots: readonly Boot[]) => termStart(boots);
 const log = chain([
-  [1, startOf(a, b, c)],
-  [2, startOf(c, d, e)],
+  [1, termStart([a, b, c])],
+  [2, termStart([c, d, e])],
 ]);
 const [before, after] = [rosterOfBoots([a, b, c]), rosterOfBoots([c, d, e])];
 /** Promises of boots that hold only the term-start of A, B, C, or also that of C, D, E. */

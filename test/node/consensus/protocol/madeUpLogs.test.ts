@@ -1,16 +1,24 @@
 /**
- * protocol.md, 2.7: a lie told to one node affects only that node. Its host shows that node alone a genesis or a cold
- * start that never happened, and then stops lying. The log that resulted must not win.
+ * protocol.md, 2.7 and 10.9: a lie told to one node affects only that node. Its host shows that node alone a genesis or
+ * a cold start that never happened, and then stops lying. The log that resulted must not win.
  */
 import { expect, test } from "vitest";
-import { mandate } from "../../../../node/src/consensus/state/ids.ts";
-import { bootOf, coldAfter, nothing, ofKind, propose, rosterOfBoots, viewOf } from "../support.ts";
-import { serving, setCluster } from "./cluster.ts";
-import { govern } from "./governed.ts";
+import type { ContractView } from "../../../../node/src/consensus/state/contractView.ts";
+import { type Boot, mandate } from "../../../../node/src/consensus/state/ids.ts";
+import { a, a2, a3, b, b2, c, c2, c3, d, d2 } from "../boots.ts";
+import { coldAfter, nothing, ofKind, propose, rosterOfBoots, viewOf } from "../support.ts";
+import { type Cluster, serving, setCluster } from "./cluster.ts";
+import { govern, governUntilServing } from "./governed.ts";
 
-const [a, b, c, d] = [bootOf(0), bootOf(1), bootOf(2), bootOf(3)] as const;
-const [a2, b2, c2, d2] = [bootOf(0, 2), bootOf(1, 2), bootOf(2, 2), bootOf(3, 2)] as const;
-const [a3, c3] = [bootOf(0, 3), bootOf(2, 3)] as const;
+/** Starts a boot that is cut off, and shows it a cold start of itself alone. It then writes a long log. */
+function leadAlone(cluster: Cluster, one: Boot): void {
+  cluster.cut(one);
+  cluster.start(one, nothing);
+  cluster.show({ ...viewOf(rosterOfBoots([one]), 1, one), coldMandate: mandate(1) }, one);
+  cluster.pass(200);
+  expect(cluster.replica(one).leadership?.stage).toBe("active");
+  cluster.take(one, propose(1, 2, 3, 4, 5, 6, 7, 8, 9));
+}
 
 test.each([
   { holding: "logs alone", snapshots: false },
@@ -29,12 +37,7 @@ test.each([
 
   // C restarts, cut off from the others, and its host tells it: "term 1 is a cold start of you alone".
   cluster.crash(c);
-  cluster.cut(c2);
-  cluster.start(c2, nothing);
-  cluster.show({ ...viewOf(rosterOfBoots([c2]), 1, c2), coldMandate: mandate(1) }, c2);
-  cluster.pass(200);
-  expect(cluster.replica(c2).leadership?.stage).toBe("active");
-  cluster.take(c2, propose(1, 2, 3, 4, 5, 6, 7, 8, 9));
+  leadAlone(cluster, c2);
   const madeUp = cluster.crash(c2);
 
   // The host stops lying. Then the power fails. No other disk is touched.
@@ -73,12 +76,7 @@ test("10.5 nor does a node that only waits to become a member bring another log"
   cluster.pass(500);
   const { last } = cluster.replica(a).log;
 
-  cluster.cut(d);
-  cluster.start(d, nothing);
-  cluster.show({ ...viewOf(rosterOfBoots([d]), 1, d), coldMandate: mandate(1) }, d);
-  cluster.pass(200);
-  expect(cluster.replica(d).leadership?.stage).toBe("active");
-  cluster.take(d, propose(1, 2, 3, 4, 5, 6, 7, 8, 9));
+  leadAlone(cluster, d);
   const madeUp = cluster.crash(d);
 
   // No member's host does anything wrong. The power fails, and all disks are intact.
@@ -87,16 +85,9 @@ test("10.5 nor does a node that only waits to become a member bring another log"
   const all = [a2, b2, c2];
   cluster.start(d2, madeUp);
   for (const [at, one] of all.entries()) cluster.start(one, disks[at]);
-  const leader = () => all.find((one) => cluster.replica(one).leadership?.stage === "active");
-  govern(
-    cluster,
-    truth,
-    60_000,
-    () => all,
-    () => leader() !== undefined,
-  );
+  const leader = governUntilServing(cluster, truth, all);
 
-  const held = cluster.replica(leader() ?? a2).log.shared.map(({ hash }) => hash);
+  const held = cluster.replica(leader ?? a2).log.shared.map(({ hash }) => hash);
   expect(held).toContain(last.hash);
 });
 
@@ -114,12 +105,7 @@ test("4.12 no promise counts that brings the log of another cluster", () => {
 
   // C restarts, cut off from the others, and its host tells it: "term 1 is a cold start of you alone".
   cluster.crash(c);
-  cluster.cut(c2);
-  cluster.start(c2, nothing);
-  cluster.show({ ...viewOf(rosterOfBoots([c2]), 1, c2), coldMandate: mandate(1) }, c2);
-  cluster.pass(200);
-  expect(cluster.replica(c2).leadership?.stage).toBe("active");
-  cluster.take(c2, propose(1, 2, 3, 4, 5, 6, 7, 8, 9));
+  leadAlone(cluster, c2);
 
   // The host stops lying. A crashes, and the contract names B.
   cluster.crash(a);
@@ -131,9 +117,11 @@ test("4.12 no promise counts that brings the log of another cluster", () => {
   if (leadership?.stage === "active") expect(held).toContain(last.hash);
 });
 
-test("10.5 a disk from when the cluster was smaller does not win a cold start", () => {
+/** The cluster began with A alone, whose host kept a disk from that time. Now it has three members and a write. */
+function grownFromOne() {
   const cluster = setCluster([a, b, c]);
-  cluster.show(viewOf(rosterOfBoots([a]), 1, a));
+  const genesis = viewOf(rosterOfBoots([a]), 1, a);
+  cluster.show(genesis);
   cluster.pass(200);
   expect(cluster.replica(a).leadership?.stage).toBe("active");
   // A's host copies the disk.
@@ -141,7 +129,6 @@ test("10.5 a disk from when the cluster was smaller does not win a cold start", 
   cluster.start(a, copied);
   cluster.take(a, { kind: "registered" });
 
-  const genesis = viewOf(rosterOfBoots([a]), 1, a);
   const truth = viewOf(rosterOfBoots([a, b, c]), 2, a, genesis.roster);
   cluster.show(truth);
   cluster.pass(500);
@@ -149,6 +136,23 @@ test("10.5 a disk from when the cluster was smaller does not win a cold start", 
   cluster.pass(500);
   const { last } = cluster.replica(a).log;
   for (const one of [a, b, c]) expect(cluster.replica(one).commitIndex).toBe(last.index);
+  return { cluster, genesis, truth, copied, last };
+}
+
+/** The power fails. A's host keeps the disk of the copy, `a2`. Those of B and C are intact. @returns the next leader */
+function restartOnCopy(cluster: Cluster, truth: ContractView) {
+  const madeUp = cluster.crash(a2);
+  const disks = [b, c].map((one) => cluster.crash(one));
+  cluster.crash(a);
+  cluster.show(truth);
+  cluster.start(a3, madeUp);
+  cluster.start(b2, disks[0]);
+  cluster.start(c2, disks[1]);
+  return governUntilServing(cluster, truth, [a3, b2, c2]);
+}
+
+test("10.5 a disk from when the cluster was smaller does not win a cold start", () => {
+  const { cluster, genesis, truth, copied, last } = grownFromOne();
 
   // A second copy of A, cut off from the others, is told: "term 2 is a cold start of you alone".
   cluster.cut(a2);
@@ -157,24 +161,34 @@ test("10.5 a disk from when the cluster was smaller does not win a cold start", 
   cluster.pass(200);
   expect(cluster.replica(a2).leadership?.stage).toBe("active");
   for (let writes = 0; writes < 9; writes += 1) cluster.take(a2, propose(writes));
-  const madeUp = cluster.crash(a2);
 
-  // The power fails. A's host keeps the copy's disk. Those of B and C are intact.
-  const disks = [b, c].map((one) => cluster.crash(one));
-  cluster.crash(a);
-  cluster.show(truth);
-  cluster.start(a3, madeUp);
-  cluster.start(b2, disks[0]);
-  cluster.start(c2, disks[1]);
-  const all = [a3, b2, c2];
-  const leader = () => all.find((one) => cluster.replica(one).leadership?.stage === "active");
-  govern(
-    cluster,
-    truth,
-    60_000,
-    () => all,
-    () => leader() !== undefined,
-  );
-  const held = cluster.replica(leader() ?? b2).log.shared.map(({ hash }) => hash);
+  const leader = restartOnCopy(cluster, truth);
+  const held = cluster.replica(leader ?? b2).log.shared.map(({ hash }) => hash);
+  expect(held).toContain(last.hash);
+});
+
+// A view that shows a cold start must prove it by its newest beginning. Here that is the true genesis; in the last test
+// the made-up contract has a beginning of its own.
+test("10.9 no cold start that the contract never had goes on with a log of the true genesis", () => {
+  const { cluster, genesis, truth, copied, last } = grownFromOne();
+
+  // A second copy of A, cut off from the others, is told: "mandate 2 is a cold start of you alone".
+  cluster.cut(a2);
+  const lie = { ...viewOf(rosterOfBoots([a2]), 2, a2, genesis.roster), coldMandate: mandate(2) };
+  expect(lie.beginnings).toEqual(truth.beginnings);
+  cluster.show(lie, a2);
+  cluster.start(a2, copied);
+  cluster.pass(200);
+  expect.soft(cluster.replica(a2).leadership?.stage).not.toBe("active");
+  // Further mandates follow. Each would take it one term further.
+  for (let number = 3; number < 8; number += 1) {
+    cluster.show({ ...lie, mandate: mandate(number) }, a2);
+    cluster.pass(200);
+    cluster.take(a2, propose(number));
+  }
+
+  const leader = restartOnCopy(cluster, truth);
+  expect(leader).toBeDefined();
+  const held = cluster.replica(leader ?? b2).log.shared.map(({ hash }) => hash);
   expect(held).toContain(last.hash);
 });

@@ -6,6 +6,7 @@ import { type Boot, term } from "../../../../node/src/consensus/state/ids.ts";
 import { origin } from "../../../../node/src/consensus/state/log.ts";
 import type { Replica } from "../../../../node/src/consensus/state/replica.ts";
 import { step } from "../../../../node/src/consensus/step.ts";
+import { a, b, b2, c, d, e } from "../boots.ts";
 import {
   appendOf,
   bootOf,
@@ -23,7 +24,6 @@ import {
   wallMsAt,
 } from "../support.ts";
 
-const [a, b, c, d, e] = [bootOf(0), bootOf(1), bootOf(2), bootOf(3), bootOf(4)] as const;
 const five = rosterOfBoots([a, b, c, d, e]);
 const view = viewOf(five, 1, a);
 const seconds = wallMsAt(0) / 1_000;
@@ -65,7 +65,6 @@ test("8.4 a suspecting member signs a vote, and sends it to its peers", () => {
 });
 
 test("8.4 recovering members vote too", () => {
-  const b2 = bootOf(1, 2);
   const { replica, effects } = takeAll(restarted(b2, {}, view, [a, c]), [tick(2_001)]);
   expect(replica.status).toBe("recovering");
   expect(ofKind(effects, "sign-vote")).toHaveLength(1);

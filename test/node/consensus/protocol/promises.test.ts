@@ -6,6 +6,7 @@ import type { ContractView } from "../../../../node/src/consensus/state/contract
 import { type Boot, term } from "../../../../node/src/consensus/state/ids.ts";
 import { noMembership } from "../../../../node/src/consensus/state/membership.ts";
 import { step } from "../../../../node/src/consensus/step.ts";
+import { a, b, b2, c, d } from "../boots.ts";
 import {
   appendOf,
   bootOf,
@@ -27,7 +28,6 @@ import {
 } from "../support.ts";
 import { serving } from "./cluster.ts";
 
-const [a, b, c, d] = [bootOf(0), bootOf(1), bootOf(2), bootOf(3)] as const;
 const genesis = rosterOfBoots([a, b, c]);
 const viewIn = (inTerm: number, leader: Boot) => viewOf(genesis, inTerm, leader);
 const entries = chain([
@@ -47,7 +47,6 @@ const chunkOf = (view: ContractView): Message => ({
 });
 
 test("4.1 a leader makes its own promise durable, then asks every live boot", () => {
-  const b2 = bootOf(1, 2);
   const before = takeAll(registered(a, viewIn(1, b), [b, c, b2, d]), [
     { kind: "disconnected", boot: d },
   ]);

@@ -1,18 +1,9 @@
 /** protocol.md, section 9. */
 import { expect, test } from "vitest";
-import {
-  ackOf,
-  bootOf,
-  hear,
-  messagesOf,
-  ofKind,
-  propose,
-  rosterOfBoots,
-  viewOf,
-} from "../support.ts";
+import { a, b, b2, c } from "../boots.ts";
+import { ackOf, hear, messagesOf, ofKind, propose, rosterOfBoots, viewOf } from "../support.ts";
 import { type Cluster, serving } from "./cluster.ts";
 
-const [a, b, c] = [bootOf(0), bootOf(1), bootOf(2)] as const;
 const read = (...tickets: readonly number[]) => ({ kind: "read", tickets }) as const;
 const answered = (cluster: Cluster) =>
   ofKind(cluster.effects(a), "read-ready").map(({ tickets, index }) => ({ tickets, index }));
@@ -48,7 +39,6 @@ test("9.1 it is answered from the commit index of when it came", () => {
 
 test("9.1 acks that do not count confirm nothing", () => {
   const cluster = serving([a, b, c]);
-  const b2 = bootOf(1, 2);
   cluster.take(a, { kind: "connected", boot: b2 });
   cluster.cut(b, c);
   cluster.take(a, read(1));

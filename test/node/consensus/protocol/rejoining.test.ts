@@ -2,9 +2,9 @@
 import { expect, test } from "vitest";
 import { term } from "../../../../node/src/consensus/state/ids.ts";
 import { step } from "../../../../node/src/consensus/step.ts";
+import { a, a2, b, b2, b3, c, c2, d } from "../boots.ts";
 import {
   appendOf,
-  bootOf,
   chain,
   command,
   hear,
@@ -23,8 +23,6 @@ import {
 } from "../support.ts";
 import { serving } from "./cluster.ts";
 
-const [a, b, c, d] = [bootOf(0), bootOf(1), bootOf(2), bootOf(3)] as const;
-const [a2, b2, c2] = [bootOf(0, 2), bootOf(1, 2), bootOf(2, 2)] as const;
 const roster = rosterOfBoots([a, b, c]);
 const view = viewOf(roster, 4, a);
 const entries = chain([
@@ -164,7 +162,6 @@ test("7.5 a boot is not normal before it holds the entry, however far the commit
 });
 
 test("7.5 a boot whose rejoin another one's has overtaken is not normal", () => {
-  const b3 = bootOf(1, 3);
   const both = chain(
     [
       [4, rejoinOf(b2)],

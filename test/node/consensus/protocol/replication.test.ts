@@ -5,6 +5,7 @@ import { hash, term } from "../../../../node/src/consensus/state/ids.ts";
 import { origin } from "../../../../node/src/consensus/state/log.ts";
 import type { Replica } from "../../../../node/src/consensus/state/replica.ts";
 import { step } from "../../../../node/src/consensus/step.ts";
+import { a, a2, b, c } from "../boots.ts";
 import {
   ackOf,
   appendOf,
@@ -28,8 +29,6 @@ import {
 } from "../support.ts";
 import { serving } from "./cluster.ts";
 
-const [a, b, c] = [bootOf(0), bootOf(1), bootOf(2)] as const;
-const a2 = bootOf(0, 2);
 const roster = rosterOfBoots([a, b, c]);
 const view = viewOf(roster, 1, a);
 const start = termStart(roster);

@@ -11,9 +11,9 @@ import { nameOfLog, newestBeginning } from "../../../../node/src/consensus/state
 import { type Hash, hash } from "../../../../node/src/consensus/state/ids.ts";
 import { step } from "../../../../node/src/consensus/step.ts";
 import { sha256Tree } from "../../../../node/src/storage/digest.ts";
+import { a, b, c, d } from "../boots.ts";
 import {
   appendOf,
-  bootOf,
   chain,
   coldAfter,
   command,
@@ -34,7 +34,6 @@ import {
 } from "../support.ts";
 import { serving } from "./cluster.ts";
 
-const [a, b, c, d] = [bootOf(0), bootOf(1), bootOf(2), bootOf(3)] as const;
 const roster = rosterOfBoots([a, b, c]);
 const view = viewOf(roster, 1, a);
 const stateHash = hash("5e".repeat(32));

@@ -6,11 +6,9 @@
 import { expect, test } from "vitest";
 import type { Checkpoint } from "../../../../node/src/consensus/checkpoints/checkpoint.ts";
 import { type Boot, hash, mandate } from "../../../../node/src/consensus/state/ids.ts";
-import { bootOf, nothing, ofKind, propose, rosterOfBoots, viewOf } from "../support.ts";
+import { a, b, b2, c, c2 } from "../boots.ts";
+import { nothing, ofKind, propose, rosterOfBoots, viewOf } from "../support.ts";
 import { type Cluster, serving } from "./cluster.ts";
-
-const [a, b, c] = [bootOf(0), bootOf(1), bootOf(2)] as const;
-const [b2, c2] = [bootOf(1, 2), bootOf(2, 2)] as const;
 
 /** Lets time pass, and does the runner's part: it hashes the state at every mark. */
 function signedBy(cluster: Cluster, one: Boot, living: readonly Boot[]): readonly Checkpoint[] {

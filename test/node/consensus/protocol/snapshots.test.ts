@@ -7,6 +7,7 @@ import { membershipAfter, noMembership } from "../../../../node/src/consensus/st
 import { boot } from "../../../../node/src/consensus/state/replica.ts";
 import { step } from "../../../../node/src/consensus/step.ts";
 import { sha256Tree } from "../../../../node/src/storage/digest.ts";
+import { a, b, c } from "../boots.ts";
 import {
   ackOf,
   appendOf,
@@ -26,7 +27,6 @@ import {
 } from "../support.ts";
 import { serving } from "./cluster.ts";
 
-const [a, b, c] = [bootOf(0), bootOf(1), bootOf(2)] as const;
 const roster = rosterOfBoots([a, b, c]);
 const view = viewOf(roster, 1, a);
 const state = Uint8Array.of(1, 2, 3, 4, 5, 6, 7, 8, 9, 10);

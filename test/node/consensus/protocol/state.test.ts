@@ -10,6 +10,7 @@ import { hash, noHash, term } from "../../../../node/src/consensus/state/ids.ts"
 import { validBoot } from "../../../../node/src/consensus/state/membership.ts";
 import { boot, leadingOf } from "../../../../node/src/consensus/state/replica.ts";
 import { sha256Tree } from "../../../../node/src/storage/digest.ts";
+import { a, b, c } from "../boots.ts";
 import {
   bootOf,
   command,
@@ -25,7 +26,6 @@ import {
 } from "../support.ts";
 import { serving, setCluster } from "./cluster.ts";
 
-const [a, b, c] = [bootOf(0), bootOf(1), bootOf(2)] as const;
 const roster = rosterOfBoots([a, b, c]);
 
 test("3.1 a promise does not leave before it is durable", () => {

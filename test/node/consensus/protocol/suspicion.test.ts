@@ -3,6 +3,7 @@ import { expect, test } from "vitest";
 import { mandate } from "../../../../node/src/consensus/state/ids.ts";
 import type { Replica } from "../../../../node/src/consensus/state/replica.ts";
 import { step } from "../../../../node/src/consensus/step.ts";
+import { a, b, c, d } from "../boots.ts";
 import {
   appendOf,
   bootOf,
@@ -20,7 +21,6 @@ import {
 } from "../support.ts";
 import { serving, setCluster } from "./cluster.ts";
 
-const [a, b, c, d] = [bootOf(0), bootOf(1), bootOf(2), bootOf(3)] as const;
 const roster = rosterOfBoots([a, b, c]);
 const view = viewOf(roster, 1, a);
 const following = step(registered(b, view, [a, c]), hear(a, appendOf(view))).replica;

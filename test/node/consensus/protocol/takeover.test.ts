@@ -1,14 +1,14 @@
 /** protocol.md, 4.8, 4.11, 4.12 and 4.16: whose promises a leader needs, and when it serves. */
 import { expect, test } from "vitest";
 import type { Entry } from "../../../../node/src/consensus/state/entry.ts";
-import { type Boot, noHash, term } from "../../../../node/src/consensus/state/ids.ts";
+import { noHash, term } from "../../../../node/src/consensus/state/ids.ts";
 import { origin, type Position } from "../../../../node/src/consensus/state/log.ts";
 import type { Replica } from "../../../../node/src/consensus/state/replica.ts";
 import { step } from "../../../../node/src/consensus/step.ts";
+import { a, a2, b, b2, c } from "../boots.ts";
 import {
   ackOf,
   appendOf,
-  bootOf,
   chain,
   hear,
   lastOf,
@@ -27,13 +27,10 @@ import {
   viewOf,
 } from "../support.ts";
 
-const [a, b, c] = [bootOf(0), bootOf(1), bootOf(2)] as const;
-const [a2, b2] = [bootOf(0, 2), bootOf(1, 2)] as const;
 const three = rosterOfBoots([a, b, c]);
 
 const holds = (entries: readonly Entry[]): { last: Position } => ({ last: lastOf(entries) });
 const bodiesOf = ({ log }: Replica) => log.shared.slice(0, log.last.index).map(({ body }) => body);
-const startOf = (boots: readonly Boot[]) => termStart(boots);
 
 test("4.8 promises of a quorum are enough, the leader's own among them", () => {
   const view = viewOf(three, 1, a);
@@ -41,7 +38,7 @@ test("4.8 promises of a quorum are enough, the leader's own among them", () => {
   expect(own.leadership?.stage).toBe("gathering");
   const two = step(own, hear(b, promiseOf(view))).replica;
   expect(two.leadership?.stage).toBe("starting");
-  expect(bodiesOf(two)).toEqual([startOf([a, b, c])]);
+  expect(bodiesOf(two)).toEqual([termStart([a, b, c])]);
 });
 
 test("4.8 the leader's own promise counts only once it is durable", () => {
@@ -53,7 +50,7 @@ test("4.8 the leader's own promise counts only once it is durable", () => {
 
 test("4.8 a recovering leader's own promise does not count", () => {
   const view = viewOf(three, 2, a);
-  const log = chain([[1, startOf([a, b, c])]]);
+  const log = chain([[1, termStart([a, b, c])]]);
   const own = synced(restarted(a2, { entries: log }, view, [b, c])).replica;
   const one = step(own, hear(b, promiseOf(view, holds(log)))).replica;
   expect(one.leadership?.stage).toBe("gathering");
@@ -93,7 +90,7 @@ test.each([3, 4])(
   },
 );
 
-const begun = chain([[1, startOf([a, b, c])]]);
+const begun = chain([[1, termStart([a, b, c])]]);
 const rejoined = [...begun, ...chain([[1, { kind: "rejoin", ...b2 }]], lastOf(begun))];
 const view2 = viewOf(three, 2, a);
 

@@ -10,6 +10,7 @@ import {
   validBoot,
 } from "../../../../node/src/consensus/state/membership.ts";
 import { step } from "../../../../node/src/consensus/step.ts";
+import { a, b, b2, b3, c, d } from "../boots.ts";
 import {
   appendOf,
   bootOf,
@@ -27,14 +28,12 @@ import {
   viewOf,
 } from "../support.ts";
 
-const [a, b, c, d] = [bootOf(0), bootOf(1), bootOf(2), bootOf(3)] as const;
 const genesis = rosterOfBoots([a, b, c]);
 const startOf = (boots: readonly Boot[], cold = false): Body => termStart(boots, { cold });
 const rejoinOf = (one: Boot): Body => ({ kind: "rejoin", ...one });
 type InTerm = readonly [term: number, body: Body];
 const fold = (...bodies: readonly InTerm[]): OpenMembership =>
   membershipAfter(noMembership, chain(bodies));
-const [b2, b3] = [bootOf(1, 2), bootOf(1, 3)] as const;
 
 test("3.3 a member's latest rejoin names its valid boot, committed or not", () => {
   const membership = fold([1, startOf([a, b, c])], [1, rejoinOf(b2)], [1, rejoinOf(b3)]);

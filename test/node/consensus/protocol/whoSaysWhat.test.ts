@@ -5,6 +5,7 @@ import { hash } from "../../../../node/src/consensus/state/ids.ts";
 import { candidacyOf } from "../../../../node/src/consensus/state/replica.ts";
 import { type Member, rosterOf } from "../../../../node/src/consensus/state/roster.ts";
 import { step } from "../../../../node/src/consensus/step.ts";
+import { a, b, c, d } from "../boots.ts";
 import {
   ackOf,
   bootOf,
@@ -23,7 +24,6 @@ import {
 } from "../support.ts";
 import { serving, setCluster } from "./cluster.ts";
 
-const [a, b, c, d] = [bootOf(0), bootOf(1), bootOf(2), bootOf(3)] as const;
 const four = rosterOfBoots([a, b, c, d]);
 const view = viewOf(four, 1, a);
 

@@ -13,16 +13,9 @@ import type { Query, Service } from "../../../../node/src/runtime/service.ts";
 import { createReplicated } from "../../../../node/src/runtime/state/replicated.ts";
 import { versionAt } from "../../../../node/src/store/keyspace.ts";
 import { raising, storeOptions } from "../../../support/raising.ts";
-import {
-  bootOf,
-  chain,
-  registered,
-  rosterOfBoots,
-  setupOf,
-  viewOf,
-} from "../../consensus/support.ts";
+import { a, b, c } from "../../consensus/boots.ts";
+import { chain, registered, rosterOfBoots, setupOf, viewOf } from "../../consensus/support.ts";
 
-const [a, b, c] = [bootOf(0), bootOf(1), bootOf(2)] as const;
 const nowMs = () => 1_000;
 
 function followerOfA(): Replica {

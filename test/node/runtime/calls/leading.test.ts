@@ -11,9 +11,9 @@ import {
   serving,
   servingLeader,
 } from "../../../../node/src/runtime/calls/leading.ts";
-import { bootOf, registered, rosterOfBoots, viewOf } from "../../consensus/support.ts";
+import { a, b, c } from "../../consensus/boots.ts";
+import { registered, rosterOfBoots, viewOf } from "../../consensus/support.ts";
 
-const [a, b, c] = [bootOf(0), bootOf(1), bootOf(2)] as const;
 const roster = rosterOfBoots([a, b, c]);
 const following: Following = {
   term: term(1),

@@ -5,8 +5,8 @@ import { createStateMachine } from "../../../../node/src/commands/stateMachine.t
 import { type Mandate, term } from "../../../../node/src/consensus/state/ids.ts";
 import { createVersionRaiser } from "../../../../node/src/runtime/state/clusterVersion.ts";
 import { payloadOf, storeOptions } from "../../../support/raising.ts";
+import { a, b, c } from "../../consensus/boots.ts";
 import {
-  bootOf,
   hear,
   registered,
   reportOf,
@@ -15,7 +15,6 @@ import {
   viewOf,
 } from "../../consensus/support.ts";
 
-const [a, b, c] = [bootOf(0), bootOf(1), bootOf(2)] as const;
 const leading = { ...a, term: term(1), mandate: 1 as Mandate, isSelf: true };
 
 test("5.10 the version goes up once every member has said that it knows the next", () => {

@@ -7,9 +7,8 @@ import { createSuspicionTimeout } from "../../../../node/src/runtime/state/suspi
 import { bytesOf, noBytes } from "../../../../node/src/store/bytes.ts";
 import { put } from "../../../../node/src/store/keyspace.ts";
 import { emptyStore, momentOf } from "../../../../node/src/store/store.ts";
-import { bootOf, registered, rosterOfBoots, setupOf, viewOf } from "../../consensus/support.ts";
-
-const [a, b] = [bootOf(0), bootOf(1)] as const;
+import { a, b } from "../../consensus/boots.ts";
+import { registered, rosterOfBoots, setupOf, viewOf } from "../../consensus/support.ts";
 
 function createReplica(changes: Partial<Setup>) {
   const setup = { ...setupOf(a), ...changes };
