@@ -11,7 +11,7 @@ import {
   histograms,
   printedName,
 } from "../../node/src/runtime/report/metrics.ts";
-import { temporaryDirectory } from "../node/storage/sample.ts";
+import { temporaryFolder } from "../support/folders.ts";
 
 const folder = join(import.meta.dirname, "../../compose/monitoring");
 const read = (name: string) => readFileSync(join(folder, name), "utf8");
@@ -52,7 +52,7 @@ function promtool(...given: readonly string[]): void {
 
 withPromtool("Prometheus takes the configuration, the rules and what the board asks for", () => {
   promtool("check", "config", join(folder, "prometheus.yaml"));
-  const file = join(temporaryDirectory(), "board.yaml");
+  const file = join(temporaryFolder(), "board.yaml");
   const rules = queries.map((expr, place) => ({
     record: `query_${place}`,
     expr: expr.replaceAll("$__rate_interval", "1m"),

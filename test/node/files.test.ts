@@ -5,9 +5,9 @@ import { expect, test } from "vitest";
 import type { FilePaths } from "../../node/src/config/config.ts";
 import { type Files, readFiles } from "../../node/src/files.ts";
 import { createTlsIdentity } from "../../node/src/transport/identity.ts";
+import { temporaryFolder } from "../support/folders.ts";
 import { recordingLog } from "../support/recorders.ts";
 import { hierarchy } from "./tee/development.ts";
-import { temporaryDirectory } from "./tee/support.ts";
 
 const nothing: FilePaths = {
   attestationRoot: undefined,
@@ -17,7 +17,7 @@ const nothing: FilePaths = {
 };
 
 function written(content: string | Uint8Array): string {
-  const file = join(temporaryDirectory(), "file");
+  const file = join(temporaryFolder(), "file");
   writeFileSync(file, content);
   return file;
 }
@@ -91,7 +91,7 @@ test("a certificate is read with its key, and refused with another's", async () 
 });
 
 test("all files that cannot be used are told at once, each with its variable and what is wrong", () => {
-  const none = join(temporaryDirectory(), "none");
+  const none = join(temporaryFolder(), "none");
   const other = written("something else");
   const problems = problemsOf({
     attestationRoot: other,

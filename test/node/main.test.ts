@@ -1,12 +1,13 @@
 /** How a node process ends before it has become a node. */
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
-import { createServer, type Server } from "node:net";
+import { createServer } from "node:net";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { compileCacheEnvironment } from "../../scripts/lib/compileCache.ts";
+import { temporaryFolder } from "../support/folders.ts";
 import { freePort } from "../support/processes.ts";
-import { temporaryDirectory } from "./tee/support.ts";
+import { listenLocally } from "../support/servers.ts";
 
 type Started = { readonly child: ChildProcess; readonly output: () => string };
 
@@ -18,12 +19,12 @@ async function start(environment: Readonly<Record<string, string>>): Promise<Sta
     ...compileCacheEnvironment,
     RPC_URLS: "http://127.0.0.1:1",
     CONTRACT_ADDRESS: `0x${"5f".repeat(20)}`,
-    DSTACK_SIMULATOR_ENDPOINT: join(temporaryDirectory(), "none.sock"),
+    DSTACK_SIMULATOR_ENDPOINT: join(temporaryFolder(), "none.sock"),
     ENDPOINT: `http://127.0.0.1:${port}`,
     HTTP_HOST: "127.0.0.1",
     HTTP_PORT: `${port}`,
     PEER_ENDPOINT: "127.0.0.1:1",
-    DATA_DIR: temporaryDirectory(),
+    DATA_DIR: temporaryFolder(),
     ...environment,
   };
   const child = spawn(process.execPath, ["node/src/main.ts"], { env, stdio: "pipe" });
@@ -35,11 +36,6 @@ async function start(environment: Readonly<Record<string, string>>): Promise<Sta
     });
   }
   return { child, output: () => output };
-}
-
-function portOf(server: Server): string {
-  const address = server.address();
-  return typeof address === "object" ? `${address?.port}` : "";
 }
 
 /** The exit code or signal, and the whole output. */
@@ -59,10 +55,9 @@ test("who asks a node to stop while it starts finds it gone in order", async () 
 });
 
 test("a guest agent that takes the call and never answers does not keep a node from ending", async () => {
-  const agent = createServer().listen(0, "127.0.0.1");
-  onTestFinished(() => void agent.close());
-  await once(agent, "listening");
-  const node = await start({ DSTACK_SIMULATOR_ENDPOINT: `http://127.0.0.1:${portOf(agent)}` });
+  const agent = createServer();
+  const port = await listenLocally(agent);
+  const node = await start({ DSTACK_SIMULATOR_ENDPOINT: `http://127.0.0.1:${port}` });
   const ended = endOf(node);
   await once(agent, "connection");
   node.child.kill("SIGTERM");
@@ -89,10 +84,7 @@ test("a folder that cannot be made and a port that is taken are told, with exit 
     2,
     expect.stringContaining("cannot use /proc/none: "),
   ]);
-  const server = createServer().listen(0, "127.0.0.1");
-  onTestFinished(() => void server.close());
-  await once(server, "listening");
-  const port = portOf(server);
+  const port = String(await listenLocally(createServer()));
   expect(await endOf(await start({ HTTP_PORT: port }))).toEqual([
     2,
     expect.stringContaining(`127.0.0.1:${port} is in use: expected a free address for HTTP`),

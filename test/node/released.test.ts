@@ -22,9 +22,10 @@ import { bytesOf } from "../../node/src/store/bytes.ts";
 import { versionAt } from "../../node/src/store/keyspace.ts";
 import { finish } from "../../node/src/store/steps.ts";
 import type { Store } from "../../node/src/store/store.ts";
+import { temporaryFolder } from "../support/folders.ts";
 import { loneHost, loneUrl } from "../support/loneStore.ts";
 import { storeOptions } from "../support/raising.ts";
-import { openNoting, temporaryDirectory } from "./storage/sample.ts";
+import { openNoting } from "./storage/sample.ts";
 
 type Kept = { readonly commit: string; readonly count: number; readonly hasKeys: boolean };
 const kept: readonly Kept[] = [
@@ -45,7 +46,7 @@ const valueIn = ({ data }: Store, key: string) =>
 
 /** @param withSnapshot false: the whole log is read from its first entry on */
 async function recovered(commit: string, withSnapshot: boolean): Promise<Recovered> {
-  const directory = temporaryDirectory();
+  const directory = temporaryFolder();
   cpSync(join(import.meta.dirname, "released", commit), directory, { recursive: true });
   if (!withSnapshot) rmSync(join(directory, "snapshot"), { force: true });
   const { journal, lines, counted } = await openNoting(directory);

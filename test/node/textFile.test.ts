@@ -13,10 +13,10 @@ import {
   readText,
   readTextIfThere,
 } from "../../node/src/textFile.ts";
-import { temporaryDirectory } from "./tee/support.ts";
+import { temporaryFolder } from "../support/folders.ts";
 
 function fileWith(content: string | Uint8Array): string {
-  const file = join(temporaryDirectory(), "brought");
+  const file = join(temporaryFolder(), "brought");
   writeFileSync(file, content);
   return file;
 }

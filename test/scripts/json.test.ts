@@ -1,15 +1,14 @@
 /** With `--json` the standard output of every command is one JSON document, whatever happens. */
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, expect, test } from "vitest";
+import { expect, test } from "vitest";
 import { commands } from "../../scripts/commands/table.ts";
+import { sharedFolder } from "../support/folders.ts";
 import { runCommand } from "./run.ts";
 
-const folder = mkdtempSync(join(tmpdir(), "json-"));
+const folder = sharedFolder();
 const appCompose = join(folder, "app-compose.json");
 writeFileSync(appCompose, "{}");
-afterAll(() => rmSync(folder, { recursive: true }));
 
 /** Calls that end quickly. Commands without a row are only tested with `--help` and wrong arguments. */
 const quick: Readonly<Record<string, readonly [args: readonly string[], document: object]>> = {

@@ -1,9 +1,10 @@
 import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
-import { type AddressInfo, createServer } from "node:net";
+import { createServer } from "node:net";
 import { text as textOf } from "node:stream/consumers";
 import { expect, test } from "vitest";
 import { commands } from "../../scripts/commands/table.ts";
+import { listenLocally } from "../support/servers.ts";
 
 const run = (program: string, args: readonly string[], env = {}) => {
   const ended = spawnSync(program, args, { encoding: "utf8", env: { ...process.env, ...env } });
@@ -76,14 +77,12 @@ test("bash completes commands, options and choices", () => {
 });
 
 test("a command ends when the program that launched it is killed", async () => {
-  const silent = createServer((socket) => socket.resume()).listen(0, "127.0.0.1");
-  await once(silent, "listening");
-  const rpc = `http://127.0.0.1:${(silent.address() as AddressInfo).port}`;
+  const silent = createServer((socket) => socket.resume());
+  const rpc = `http://127.0.0.1:${await listenLocally(silent)}`;
   const args = ["scripts/dstack-cluster.js", "deploy", "--dry-run", "--rpc", rpc];
   const launcher = spawn(process.execPath, args);
   await once(silent, "connection");
   launcher.kill("SIGKILL");
   // The command shares this pipe. Left alone, it would complain that the endpoint does not answer.
   expect(await textOf(launcher.stderr)).toBe("");
-  silent.close();
 });

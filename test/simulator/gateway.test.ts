@@ -1,6 +1,6 @@
 /** The gateway's five hours pass by a false clock. All sockets are real. */
 import { once } from "node:events";
-import { type AddressInfo, connect, createServer, type Socket } from "node:net";
+import { connect, createServer, type Socket } from "node:net";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { parseCommandLine } from "../../simulator/src/cli.ts";
 import {
@@ -11,6 +11,7 @@ import {
 } from "../../simulator/src/gateway.ts";
 import { close, listen } from "../../simulator/src/listen.ts";
 import { alice, bob, eventually, startPeer } from "../node/transport/support.ts";
+import { listenLocally, portOf } from "../support/servers.ts";
 
 /** @returns the gateway's port for each target */
 async function startGateway(targets: readonly number[], limits: Partial<GatewaySettings> = {}) {
@@ -19,16 +20,14 @@ async function startGateway(targets: readonly number[], limits: Partial<GatewayS
   for (const { server } of gatewayServers({ ...gatewayLimits, ...limits, routes })) {
     await listen(server, { kind: "tcp", host: gatewayHost, port: 0 });
     onTestFinished(() => close(server));
-    ports.push((server.address() as AddressInfo).port);
+    ports.push(portOf(server));
   }
   return ports;
 }
 
 async function startEcho(): Promise<number> {
   const server = createServer((socket) => socket.on("error", () => undefined).pipe(socket));
-  await once(server.listen(0, gatewayHost), "listening");
-  onTestFinished(() => void server.close());
-  return (server.address() as AddressInfo).port;
+  return await listenLocally(server);
 }
 
 const dial = (port = 0) => connect(port, gatewayHost).on("error", () => undefined);

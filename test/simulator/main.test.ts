@@ -9,7 +9,9 @@ import { describe, expect, onTestFinished, test } from "vitest";
 import { compileCacheEnvironment } from "../../scripts/lib/compileCache.ts";
 import { collateralFaultNames, quoteFaultNames } from "../../simulator/src/faults.ts";
 import { writeRootFile } from "../../simulator/src/rootFile.ts";
-import { call, freePort, temporaryFolder } from "./support.ts";
+import { temporaryFolder } from "../support/folders.ts";
+import { freePort } from "../support/processes.ts";
+import { call } from "./support.ts";
 
 const main = join(import.meta.dirname, "../../simulator/src/main.ts");
 
@@ -75,7 +77,7 @@ describe("the command line", () => {
   });
 
   test("prints who the instances are, and listens nowhere", async () => {
-    const socketDir = await temporaryFolder();
+    const socketDir = temporaryFolder();
     const args = ["--print-identity", "--socket-dir", socketDir, "--seed", "an ordinary seed"];
     const { code, stdout } = await start([...args, "--instances", "2"]).ended;
 
@@ -93,7 +95,7 @@ describe("the command line", () => {
   });
 
   test("prints what a verifier of its quotes is to know, and writes nothing", async () => {
-    const socketDir = await temporaryFolder();
+    const socketDir = temporaryFolder();
     const args = ["--print-identity", "--socket-dir", socketDir, "--pccs-port", "8081"];
     const { stdout } = await start(args).ended;
     const { attestationRootPem, ...identity } = JSON.parse(stdout);
@@ -111,7 +113,7 @@ describe("the command line", () => {
 
 describe("a running simulator", () => {
   test("says that it is ready and who it is, and answers where it said", async () => {
-    const [socketDir, port] = [await temporaryFolder(), await freePort()];
+    const [socketDir, port] = [temporaryFolder(), await freePort()];
     const appId = "0x00112233445566778899aabbccddeeff00112233";
     const compose = join(socketDir, "app-compose.json");
     await writeFile(compose, '{"name": "own"}\n');
@@ -140,7 +142,7 @@ describe("a running simulator", () => {
   test.each(["SIGTERM", "SIGINT"] as const)(
     "ends with code 0 and no socket on %s",
     async (signal) => {
-      const socketDir = await temporaryFolder();
+      const socketDir = temporaryFolder();
       const started = start(["--socket-dir", socketDir, "--instances", "1"]);
       await ready(started);
       started.child.kill(signal);
@@ -153,7 +155,7 @@ describe("a running simulator", () => {
 
 describe("the root's file", () => {
   test("is there once the simulator is ready, and stays", async () => {
-    const socketDir = await temporaryFolder();
+    const socketDir = temporaryFolder();
     const started = start(["--socket-dir", socketDir, "--instances", "1"]);
     const { attestationRoot, pccs } = await ready(started);
     started.child.kill("SIGTERM");
@@ -167,7 +169,7 @@ describe("the root's file", () => {
   });
 
   test("is replaced when it holds another, and not touched when it holds the same", async () => {
-    const folder = await temporaryFolder();
+    const folder = temporaryFolder();
     const path = join(folder, "attestation-root.pem");
     writeFileSync(path, "the root of another seed\n");
     await writeRootFile(folder, "this root\n");
@@ -181,7 +183,7 @@ describe("the root's file", () => {
 });
 
 test("the root's file is whole, and alone, while many write it at once", async () => {
-  const folder = await temporaryFolder();
+  const folder = temporaryFolder();
   const pem = "this root\n".repeat(1000);
   await Promise.all(Array.from({ length: 20 }, () => writeRootFile(folder, pem)));
   expect(readFileSync(join(folder, "attestation-root.pem"), "utf8")).toBe(pem);
@@ -189,7 +191,7 @@ test("the root's file is whole, and alone, while many write it at once", async (
 });
 
 test("a PCCS serves alone, where no instance is asked for", async () => {
-  const [socketDir, port] = [await temporaryFolder(), await freePort()];
+  const [socketDir, port] = [temporaryFolder(), await freePort()];
   const args = ["--socket-dir", socketDir, "--instances", "0", "--pccs-port", String(port)];
   const started = start([...args, "--fault", "unavailable"]);
   const { instances, pccs } = await ready(started);
@@ -203,7 +205,7 @@ test("a PCCS serves alone, where no instance is asked for", async () => {
 
 describe("a starting simulator", () => {
   test("replaces the sockets of one that was killed", async () => {
-    const socketDir = await temporaryFolder();
+    const socketDir = temporaryFolder();
     const args = ["--socket-dir", socketDir, "--instances", "1"];
     const killed = start(args);
     await ready(killed);
@@ -217,7 +219,7 @@ describe("a starting simulator", () => {
   });
 
   test("does not displace one that runs", async () => {
-    const socketDir = await temporaryFolder();
+    const socketDir = temporaryFolder();
     const args = ["--socket-dir", socketDir, "--instances", "1"];
     await ready(start(args));
     const second = await start(args).ended;
@@ -228,7 +230,7 @@ describe("a starting simulator", () => {
   });
 
   test("does not touch a file that is no socket", async () => {
-    const socketDir = await temporaryFolder();
+    const socketDir = temporaryFolder();
     const path = join(socketDir, "node1", "dstack.sock");
     await mkdir(join(socketDir, "node1"));
     writeFileSync(path, "precious");
@@ -240,7 +242,7 @@ describe("a starting simulator", () => {
   });
 
   test("leaves nothing behind when a port is taken", async () => {
-    const [socketDir, port] = [await temporaryFolder(), await freePort()];
+    const [socketDir, port] = [temporaryFolder(), await freePort()];
     const other = createServer();
     await new Promise<void>((resolve) => other.listen(port, "127.0.0.1", resolve));
     onTestFinished(() => void other.close());

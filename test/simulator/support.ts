@@ -1,7 +1,5 @@
-/** A simulator in its own folder, and three ways to call it. */
-import { mkdtemp, rm } from "node:fs/promises";
 import { request } from "node:http";
-import { connect, createServer } from "node:net";
+import { connect } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pino } from "pino";
@@ -16,6 +14,7 @@ import {
   type SimulatorSettings,
   startSimulator,
 } from "../../simulator/src/simulator.ts";
+import { temporaryFolder } from "../support/folders.ts";
 
 export type Running = Simulator & { readonly socket: string; readonly tappdSocket: string };
 export type Reply = { readonly status: number; readonly text: string; readonly body: unknown };
@@ -53,7 +52,7 @@ export function settings(overrides: Partial<SimulatorSettings> = {}): SimulatorS
 
 /** Starts a simulator. It is stopped and its folder removed when the test ends. */
 export async function running(overrides: Partial<SimulatorSettings> = {}): Promise<Running> {
-  const socketDir = await temporaryFolder();
+  const socketDir = temporaryFolder();
   const simulator = await startSimulator(
     settings({ socketDir, ...overrides }),
     pino({ level: "silent" }),
@@ -62,21 +61,6 @@ export async function running(overrides: Partial<SimulatorSettings> = {}): Promi
   const [first] = simulator.identity.instances;
   if (first === undefined) throw new Error("expected an instance");
   return { ...simulator, socket: first.socket, tappdSocket: first.tappdSocket };
-}
-
-export async function temporaryFolder(): Promise<string> {
-  const folder = await mkdtemp(join(tmpdir(), "dstack-"));
-  onTestFinished(() => rm(folder, { recursive: true, force: true }));
-  return folder;
-}
-
-export async function freePort(): Promise<number> {
-  const server = createServer();
-  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
-  const address = server.address();
-  await new Promise((resolve) => server.close(resolve));
-  if (address === null || typeof address === "string") throw new Error("expected a port");
-  return address.port;
 }
 
 /** Makes one JSON call. `text` is the unparsed body of the answer. */

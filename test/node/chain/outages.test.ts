@@ -1,29 +1,18 @@
-import { mkdtemp, rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterEach, expect, onTestFinished, test, vi } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { watchChain } from "../../../node/src/chain/contract/watch.ts";
 import { mandate } from "../../../node/src/consensus/state/ids.ts";
 import type { ChainView } from "../../../node/src/runtime/ports.ts";
 import { startAnvil } from "../../support/anvil.ts";
 import { faultOf } from "../../support/faults.ts";
+import { temporaryFolder } from "../../support/folders.ts";
 import { freePort } from "../../support/processes.ts";
 import { recordingLog } from "../../support/recorders.ts";
-import { startRpcProxy, type Tamper } from "../../support/rpcProxy.ts";
-import { bootKeyOf, startWorld, type World } from "./nodes.ts";
+import type { Tamper } from "../../support/rpcProxy.ts";
+import { proxyOf, worldOf } from "./confirming.ts";
+import { bootKeyOf, type World } from "./nodes.ts";
 
 const quoteHash = `0x${"9a".repeat(32)}`;
-const stops: (() => Promise<unknown>)[] = [];
-
-afterEach(async () => {
-  for (const stop of stops.splice(0).reverse()) await stop();
-});
-
-async function worldOf(...options: Parameters<typeof startWorld>): Promise<World> {
-  const world = await startWorld(...options);
-  stops.push(() => world.stop());
-  return world;
-}
 
 function watch(chain: Parameters<typeof watchChain>[0]["chain"], pollMs: number) {
   const views: ChainView[] = [];
@@ -37,7 +26,7 @@ function watch(chain: Parameters<typeof watchChain>[0]["chain"], pollMs: number)
     onError: ({ fault }) => faults.push(fault.code),
     signal: stop.signal,
   });
-  stops.push(async () => {
+  onTestFinished(async () => {
     stop.abort();
     await watched.ended;
   });
@@ -45,8 +34,7 @@ function watch(chain: Parameters<typeof watchChain>[0]["chain"], pollMs: number)
 }
 
 test("a watcher sees what the contract decides, and survives the chain's being away", async () => {
-  const folder = await mkdtemp(join(tmpdir(), "anvil-"));
-  stops.push(() => rm(folder, { recursive: true }));
+  const folder = temporaryFolder();
   const stateFile = join(folder, "state.json");
   const world = await worldOf({ nodes: 1, genesisSize: 1 }, { stateFile });
   const { views, faults } = watch(await world.chain(0), 20);
@@ -63,7 +51,7 @@ test("a watcher sees what the contract decides, and survives the chain's being a
 
   const seen = views.length;
   const again = await startAnvil({ port: world.anvil.port, stateFile });
-  stops.push(() => again.stop("SIGKILL"));
+  onTestFinished(() => again.stop("SIGKILL"));
   await eventually(() => views.length).toBeGreaterThan(seen);
   expect(views.at(-1)?.view.mandate).toBe(1);
   await own.announceBoot(bootKeyOf(0), quoteHash);
@@ -71,8 +59,7 @@ test("a watcher sees what the contract decides, and survives the chain's being a
 
 test("an idle chain costs one call a poll, and gives the same view again", async () => {
   const world = await worldOf({ nodes: 1, genesisSize: 1 });
-  const proxy = await startRpcProxy(world.anvil.url);
-  stops.push(() => proxy.stop());
+  const proxy = await proxyOf(world);
   const chain = await world.chain(0, { rpcUrls: [proxy.url] });
   await chain.read();
   await eventually(chain.funds.balance).not.toBeNull();
@@ -203,8 +190,7 @@ test("what is not mined in time is said to be so, and replaced by the next call"
 test("an endpoint that has not seen a transaction does not get its nonce used twice", async () => {
   const world = await worldOf({ nodes: 1, genesisSize: 1 });
   await world.register(0);
-  const proxy = await startRpcProxy(world.anvil.url);
-  stops.push(() => proxy.stop());
+  const proxy = await proxyOf(world);
   const counted = await world.anvil.rpc("eth_getTransactionCount", [
     world.enclaves[0]?.wallet.address,
     "latest",
@@ -225,8 +211,7 @@ test("a race that is lost between simulation and block is told with the contract
   const world = await worldOf({ nodes: 2, genesisSize: 2 });
   await world.register(0);
   await world.register(1);
-  const proxy = await startRpcProxy(world.anvil.url);
-  stops.push(() => proxy.stop());
+  const proxy = await proxyOf(world);
   const { promise: released, resolve: release } = Promise.withResolvers<void>();
   proxy.tamper(async ({ method }, answer) => {
     if (method === "eth_sendRawTransaction") await released;
@@ -273,8 +258,7 @@ test("at the start a node waits for the chain, and says so", async () => {
 
 test("an endpoint that does not know the contract yet is waited for, and told with the reason", async () => {
   const world = await worldOf({ nodes: 1, genesisSize: 1 });
-  const proxy = await startRpcProxy(world.anvil.url);
-  stops.push(() => proxy.stop());
+  const proxy = await proxyOf(world);
   const nothing = JSON.stringify({ jsonrpc: "2.0", id: 1, result: "0x" });
   const behind: Tamper = async ({ method }, answer) =>
     method === "eth_getCode" ? nothing : await answer();
@@ -323,8 +307,7 @@ function unreachable(): never {
 test("an endpoint whose numbers fit nothing is no endpoint, and what it says is cut short", async () => {
   const world = await worldOf({ nodes: 1, genesisSize: 1 });
   await world.register(0);
-  const proxy = await startRpcProxy(world.anvil.url);
-  stops.push(() => proxy.stop());
+  const proxy = await proxyOf(world);
   const chain = await world.chain(0, { rpcUrls: [proxy.url] });
   const announce = () => chain.announceBoot(bootKeyOf(0), quoteHash);
 

@@ -3,23 +3,7 @@ import { expect, test } from "vitest";
 import { readConfig } from "../../../node/src/config/config.ts";
 import { intelRoot } from "../../../node/src/tee/quote/intelRoot.ts";
 import { createTlsIdentity } from "../../../node/src/transport/identity.ts";
-
-const least = {
-  RPC_URLS: "http://127.0.0.1:8545",
-  CONTRACT_ADDRESS: "0x5FbDB2315678afecb367f032d93F642f64180aa3",
-  ENDPOINT: "http://127.0.0.1:8081",
-  PEER_ENDPOINT: "127.0.0.1:8181",
-};
-
-function configOf(environment: Record<string, string>) {
-  const read = readConfig({ ...least, ...environment });
-  if (!read.ok) throw new Error(read.problems.join("\n"));
-  return read.config;
-}
-function problemsOf(environment: Record<string, string | undefined>): readonly string[] {
-  const read = readConfig({ ...least, ...environment });
-  return read.ok ? [] : read.problems;
-}
+import { configOf, least, problemsOf } from "./support.ts";
 
 test("what a node cannot guess is enough; the rest has the protocol's defaults", () => {
   expect(configOf({})).toEqual({

@@ -2,22 +2,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { readConfig } from "../../../node/src/config/config.ts";
-
-const least = {
-  CONTRACT_ADDRESS: "0x5FbDB2315678afecb367f032d93F642f64180aa3",
-  ENDPOINT: "http://127.0.0.1:8081",
-  PEER_ENDPOINT: "127.0.0.1:8181",
-};
-
-function urlsOf(environment: Record<string, string>): readonly string[] {
-  const read = readConfig({ ...least, ...environment });
-  if (!read.ok) throw new Error(read.problems.join("\n"));
-  return read.config.rpcUrls;
-}
-function problemsOf(environment: Record<string, string>): readonly string[] {
-  const read = readConfig({ ...least, ...environment });
-  return read.ok ? [] : read.problems;
-}
+import { configOf, least, problemsOf } from "./support.ts";
 
 const misplaced =
   "braces out of place; expected {key} as a whole segment of the path or a whole value of the query";
@@ -69,7 +54,7 @@ test.each([
 
 test("ports of this machine are endpoints of their own", () => {
   const urls = ["http://127.0.0.1:1", "http://127.0.0.1:2", "http://localhost:3"];
-  expect(urlsOf({ RPC_URLS: urls.join() })).toEqual(urls);
+  expect(configOf({ RPC_URLS: urls.join() }).rpcUrls).toEqual(urls);
 });
 
 test("plain http leaves this machine only where that is said", () => {
@@ -77,7 +62,7 @@ test("plain http leaves this machine only where that is said", () => {
   expect(problemsOf({ RPC_URLS })).toEqual([
     "RPC_URLS: entry 2 is plain http to another machine; expected https, or RPC_PLAINTEXT=allowed",
   ]);
-  expect(urlsOf({ RPC_URLS, RPC_PLAINTEXT: "allowed" })).toHaveLength(2);
+  expect(configOf({ RPC_URLS, RPC_PLAINTEXT: "allowed" }).rpcUrls).toHaveLength(2);
 });
 
 test.each([

@@ -10,14 +10,8 @@ import type { Write } from "../../../node/src/consensus/effect.ts";
 import type { Entry } from "../../../node/src/consensus/state/entry.ts";
 import { origin, type Position } from "../../../node/src/consensus/state/log.ts";
 import type { Journal, Recovered } from "../../../node/src/runtime/ports.ts";
-import {
-  entriesAfter,
-  openNoting,
-  promised,
-  remainsOf,
-  snapshotAt,
-  temporaryDirectory,
-} from "./sample.ts";
+import { temporaryFolder } from "../../support/folders.ts";
+import { entriesAfter, openNoting, promised, remainsOf, snapshotAt } from "./sample.ts";
 
 type Plan = { readonly kind: Write["kind"]; readonly back: number; readonly count: number };
 /** `file` and `place` choose what is damaged: a file, and how far into it. */
@@ -46,7 +40,7 @@ const harms = fc.array(damage, { maxLength: 2 });
 test("a crash at any byte, or any flipped bit, leaves what was durable at some time", async () => {
   await fc.assert(
     fc.asyncProperty(script, fc.boolean(), harms, async (calls, isClosed, harm) => {
-      const directory = temporaryDirectory();
+      const directory = temporaryFolder();
       const { journal: first } = await openNoting(directory);
       const history = await live(first, calls);
       if (isClosed) await first.close();

@@ -2,14 +2,14 @@ import { existsSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { realDisk } from "../../../node/src/storage/disk.ts";
-import { temporaryDirectory } from "./sample.ts";
+import { temporaryFolder } from "../../support/folders.ts";
 
 const text = (words: string): Uint8Array => new TextEncoder().encode(words);
 
 test.for(["fsync", "none"] as const)(
   "a file is kept, or emptied, as asked (%s)",
   async (lasting) => {
-    const path = join(temporaryDirectory(), "file");
+    const path = join(temporaryFolder(), "file");
     const disk = realDisk(lasting);
     writeFileSync(path, "what was there");
     const kept = await disk.open(path, "keep");
@@ -26,7 +26,7 @@ test.for(["fsync", "none"] as const)(
 );
 
 test("a file is created, renamed over another, and removed", async () => {
-  const directory = temporaryDirectory();
+  const directory = temporaryFolder();
   const [from, to] = [join(directory, "new"), join(directory, "old")];
   const disk = realDisk("fsync");
   writeFileSync(to, "old");
@@ -42,12 +42,12 @@ test("a file is created, renamed over another, and removed", async () => {
 
 test("what the system refuses is rejected with its error", async () => {
   const disk = realDisk("fsync");
-  const path = join(temporaryDirectory(), "missing", "file");
+  const path = join(temporaryFolder(), "missing", "file");
   await expect(disk.open(path, "keep")).rejects.toMatchObject({ code: "ENOENT", path });
 });
 
 test("what is written is for nobody else on the machine", async () => {
-  const directory = join(temporaryDirectory(), "new");
+  const directory = join(temporaryFolder(), "new");
   const disk = realDisk("none");
   await disk.makeDirectory(directory);
   await (await disk.open(join(directory, "file"), "keep")).close();
@@ -56,13 +56,13 @@ test("what is written is for nobody else on the machine", async () => {
 });
 
 test("a directory is made with all that is missing above it", async () => {
-  const path = join(temporaryDirectory(), "some", "where", "else");
+  const path = join(temporaryFolder(), "some", "where", "else");
   for (const lasting of ["fsync", "none"] as const) await realDisk(lasting).makeDirectory(path);
   expect(existsSync(path)).toBe(true);
 });
 
 test("one slow write leaves the next on the event loop, and several send them to the thread pool", async () => {
-  const file = await realDisk("none").open(join(temporaryDirectory(), "file"), "empty");
+  const file = await realDisk("none").open(join(temporaryFolder(), "file"), "empty");
   let [nowMs, stepMs] = [0, 0];
   const clock = vi.spyOn(performance, "now").mockImplementation(() => {
     nowMs += stepMs;

@@ -5,6 +5,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import type { Entry } from "../../../node/src/consensus/state/entry.ts";
 import { origin } from "../../../node/src/consensus/state/log.ts";
 import { type Disk, realDisk } from "../../../node/src/storage/disk.ts";
+import { temporaryFolder } from "../../support/folders.ts";
 import { type Fault, faultyDisk } from "./faultyDisk.ts";
 import {
   appending,
@@ -13,7 +14,6 @@ import {
   openNoting,
   segmentsIn,
   snapshotAt,
-  temporaryDirectory,
 } from "./sample.ts";
 
 type Room = {
@@ -25,7 +25,7 @@ type Room = {
 const mounted: Room = {
   name: "a file system without room",
   make() {
-    const directory = temporaryDirectory();
+    const directory = temporaryFolder();
     mount(directory);
     onTestFinished(() => void execFileSync("umount", ["--lazy", directory]));
     const ballast = join(directory, "ballast");
@@ -39,7 +39,7 @@ const injected: Room = {
   make() {
     const disk = faultyDisk(realDisk("fsync"));
     const full = { code: "ENOSPC", arrivingBytes: 10, strikes: () => true } as const;
-    const directory = temporaryDirectory();
+    const directory = temporaryFolder();
     return { directory, disk, fill: () => disk.fail(full), free: disk.heal };
   },
 };
@@ -109,7 +109,7 @@ test.for([
   { arriving: "all of it", arrivingBytes: 10_000 },
 ])("after a failed sync with $arriving written, it all goes to a new segment", async (given) => {
   const disk = faultyDisk(realDisk("none"));
-  const directory = temporaryDirectory();
+  const directory = temporaryFolder();
   const { journal, lines } = await openNoting(directory, { disk, segmentBytesMax: 10_000 });
   const entries = firstEntries(6);
   await journal.write([appending(entries.slice(0, 2))]);
@@ -131,7 +131,7 @@ test.for([
 
 test("a segment whose very first write fails leaves no gap in the numbers", async () => {
   const disk = faultyDisk(realDisk("none"));
-  const directory = temporaryDirectory();
+  const directory = temporaryFolder();
   const { journal } = await openNoting(directory, { disk });
   const strikes: Fault["strikes"] = (path, position) => path.endsWith("segment") && position === 32;
   disk.fail({ code: "EIO", arrivingBytes: 0, strikes });
@@ -150,7 +150,7 @@ test("a segment whose very first write fails leaves no gap in the numbers", asyn
 
 test("while a snapshot finds no room, the one before stays", async () => {
   const disk = faultyDisk(realDisk("none"));
-  const directory = temporaryDirectory();
+  const directory = temporaryFolder();
   const { journal } = await openNoting(directory, { disk });
   const entries = firstEntries(9);
   const [older, newer] = [3, 8].map((index) => snapshotAt(entries[index] ?? expect.fail()));

@@ -3,17 +3,11 @@ import { join } from "node:path";
 import { expect, test, vi } from "vitest";
 import type { Journal } from "../../../node/src/runtime/ports.ts";
 import { realDisk } from "../../../node/src/storage/disk.ts";
+import { temporaryFolder } from "../../support/folders.ts";
 import { memoryDisk } from "../../support/memoryJournal.ts";
 import { type FaultyDisk, faultyDisk } from "./faultyDisk.ts";
 import { type JournalMaker, journalContract } from "./journal.contract.ts";
-import {
-  appending,
-  entriesAfter,
-  firstEntries,
-  openNoting,
-  remainsOf,
-  temporaryDirectory,
-} from "./sample.ts";
+import { appending, entriesAfter, firstEntries, openNoting, remainsOf } from "./sample.ts";
 
 journalContract("the journal on a disk", () => onDisk("none"));
 journalContract("the journal on a disk, synced", () => onDisk("fsync"));
@@ -23,7 +17,7 @@ journalContract("the journal in memory", () => {
 });
 
 function onDisk(durability: "fsync" | "none"): JournalMaker {
-  let directory = temporaryDirectory();
+  let directory = temporaryFolder();
   return {
     open: async (): Promise<Journal> => (await openNoting(directory, { durability })).journal,
     async crash() {
@@ -42,7 +36,7 @@ test("calls of one turn share one write", async () => {
 test("how long each write took is measured, once it is durable", async () => {
   const measured: string[] = [];
   const observe = (name: string) => measured.push(name);
-  const { journal } = await openNoting(temporaryDirectory(), { observe, durability: "fsync" });
+  const { journal } = await openNoting(temporaryFolder(), { observe, durability: "fsync" });
   const entries = firstEntries(3);
   for (const entry of entries) await journal.write([appending([entry])]);
   expect(measured).toEqual(entries.map(() => "etcd_disk_wal_fsync_duration_seconds"));
@@ -60,7 +54,7 @@ test("calls that wait for a sync share the next one", async () => {
 });
 
 test("the next segment is prepared while the present one still has room", async () => {
-  const directory = temporaryDirectory();
+  const directory = temporaryFolder();
   const { journal } = await openNoting(directory, { segmentBytesMax: 10_000 });
   const entries = firstEntries(100);
   await journal.write([appending(entries.slice(0, 20))]);
@@ -71,7 +65,7 @@ test("the next segment is prepared while the present one still has room", async 
 
 async function counting(): Promise<{ journal: Journal; disk: FaultyDisk }> {
   const disk = faultyDisk(realDisk("none"));
-  const { journal } = await openNoting(temporaryDirectory(), { disk, segmentBytesMax: 100_000 });
+  const { journal } = await openNoting(temporaryFolder(), { disk, segmentBytesMax: 100_000 });
   return { journal, disk };
 }
 
@@ -81,7 +75,7 @@ function framesOn(disk: FaultyDisk): readonly object[] {
 }
 
 test("a batch larger than a segment, and an entry larger than a frame, are kept", async () => {
-  const directory = temporaryDirectory();
+  const directory = temporaryFolder();
   const { journal } = await openNoting(directory, { segmentBytesMax: 100_000 });
   const entries = firstEntries(3);
   entries.push(...entriesAfter(entries[2] ?? expect.fail(), 5, "large", 1_500_000));
@@ -96,7 +90,7 @@ test("a batch larger than a segment, and an entry larger than a frame, are kept"
 });
 
 test("a write that would leave a gap in the log is a broken invariant, and ends all writing", async () => {
-  const { journal } = await openNoting(temporaryDirectory());
+  const { journal } = await openNoting(temporaryFolder());
   const entries = firstEntries(5);
   const message = "entries follow index 2, the log ends at 0";
   await expect(journal.write([appending(entries.slice(2))])).rejects.toThrow(message);

@@ -4,7 +4,8 @@ import { existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { expect, onTestFinished, test } from "vitest";
-import { openNoting, temporaryDirectory } from "./sample.ts";
+import { temporaryFolder } from "../../support/folders.ts";
+import { openNoting } from "./sample.ts";
 
 const lockModule = new URL("../../../node/src/storage/lock.ts", import.meta.url).href;
 
@@ -31,7 +32,7 @@ async function holderOf(directory: string): Promise<ChildProcess> {
 }
 
 test("a second process is refused and told who holds the directory; kill -9 frees it", async () => {
-  const directory = temporaryDirectory();
+  const directory = temporaryFolder();
   const holder = await holderOf(directory);
   await expect(openNoting(directory)).rejects.toMatchObject({
     message: expect.stringMatching(
@@ -47,7 +48,7 @@ test("a second process is refused and told who holds the directory; kill -9 free
 });
 
 test("one process cannot open a directory twice, and can after closing it", async () => {
-  const directory = temporaryDirectory();
+  const directory = temporaryFolder();
   const { journal } = await openNoting(directory);
   await expect(openNoting(directory)).rejects.toMatchObject({
     fault: { code: "storage.locked", holder: expect.stringContaining(`process ${process.pid} `) },
@@ -59,7 +60,7 @@ test("one process cannot open a directory twice, and can after closing it", asyn
 });
 
 test("a lock file with content is refused with its path", async () => {
-  const directory = temporaryDirectory();
+  const directory = temporaryFolder();
   writeFileSync(join(directory, "lock"), "x".repeat(5000));
   await expect(openNoting(directory)).rejects.toThrow(
     `cannot lock ${join(directory, "lock")}, which should be an empty file`,
@@ -67,7 +68,7 @@ test("a lock file with content is refused with its path", async () => {
 });
 
 test("a directory that cannot be made is a fault that names it", async () => {
-  const file = join(temporaryDirectory(), "file");
+  const file = join(temporaryFolder(), "file");
   writeFileSync(file, "");
   await expect(openNoting(join(file, "data"))).rejects.toMatchObject({
     fault: { code: "storage.unusable", path: join(file, "data") },

@@ -1,9 +1,10 @@
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { damagedIn, flipBit, openNoting, promised, temporaryDirectory } from "./sample.ts";
+import { temporaryFolder } from "../../support/folders.ts";
+import { damagedIn, flipBit, openNoting, promised } from "./sample.ts";
 
 test("a damaged promise slot leaves the promise before it; two leave none", async () => {
-  const directory = temporaryDirectory();
+  const directory = temporaryFolder();
   const { journal } = await openNoting(directory);
   for (const value of [1, 2, 3]) {
     await journal.write([{ kind: "promise", promised: promised(value) }]);

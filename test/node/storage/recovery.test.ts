@@ -4,6 +4,7 @@ import { expect, test } from "vitest";
 import type { Entry } from "../../../node/src/consensus/state/entry.ts";
 import { readSegmentHeader } from "../../../node/src/storage/format.ts";
 import { encodeFrame, frameBytes, type Run, sealFrame } from "../../../node/src/storage/frame.ts";
+import { temporaryFolder } from "../../support/folders.ts";
 import {
   appending,
   damagedIn,
@@ -13,7 +14,6 @@ import {
   openNoting,
   segmentsIn,
   snapshotAt,
-  temporaryDirectory,
   written,
 } from "./sample.ts";
 
@@ -173,7 +173,7 @@ test("where the log was cut at damage, an older branch behind the snapshot is no
   const fork = old[4] ?? expect.fail();
   const replacing = entriesAfter(fork, 4, "new");
   const at = replacing[2] ?? expect.fail();
-  const directory = temporaryDirectory();
+  const directory = temporaryFolder();
   const { journal } = await openNoting(directory, { segmentBytesMax: 100_000 });
   for (const entry of old) await journal.write([appending([entry])]);
   await journal.write([appending(replacing)]);

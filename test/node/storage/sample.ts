@@ -1,14 +1,5 @@
 /** Sample logs, and directories to write them to. */
-import {
-  copyFileSync,
-  existsSync,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  writeFileSync,
-} from "node:fs";
-import { tmpdir } from "node:os";
+import { copyFileSync, existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { onTestFinished } from "vitest";
 import {
@@ -27,6 +18,7 @@ import type { Journal, Log } from "../../../node/src/runtime/ports.ts";
 import { sha256Chain, sha256Tree } from "../../../node/src/storage/digest.ts";
 import type { Durability } from "../../../node/src/storage/disk.ts";
 import { type JournalOptions, openJournal } from "../../../node/src/storage/journal.ts";
+import { temporaryFolder } from "../../support/folders.ts";
 
 const hex = (digit: string): string => digit.repeat(64);
 
@@ -131,16 +123,9 @@ export function notingLog(): { log: Log; lines: Line[] } {
   return { log, lines };
 }
 
-/** A directory that is removed after the test. */
-export function temporaryDirectory(): string {
-  const directory = mkdtempSync(join(tmpdir(), "journal-"));
-  onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
-  return directory;
-}
-
 /** A copy of what the process would leave if it ended just now. It may be deleting files meanwhile. */
 export function remainsOf(directory: string): string {
-  const copy = temporaryDirectory();
+  const copy = temporaryFolder();
   for (const name of readdirSync(directory)) {
     // Closing a second descriptor of the lock file would release this process's lock.
     if (name === "lock") continue;
@@ -186,7 +171,7 @@ export async function openNoting(
 
 /** A closed journal with `entries`, one frame each, in segments of about three. */
 export async function written(entries: readonly Entry[]): Promise<string> {
-  const directory = temporaryDirectory();
+  const directory = temporaryFolder();
   const { journal } = await openNoting(directory);
   for (const entry of entries) await journal.write([appending([entry])]);
   await journal.close();

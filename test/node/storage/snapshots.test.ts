@@ -2,6 +2,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { crc32 } from "node:zlib";
 import { expect, test } from "vitest";
+import { temporaryFolder } from "../../support/folders.ts";
 import {
   appending,
   damagedIn,
@@ -11,7 +12,6 @@ import {
   promised,
   segmentsIn,
   snapshotAt,
-  temporaryDirectory,
   treeOf,
   written,
 } from "./sample.ts";
@@ -59,7 +59,7 @@ test("what a snapshot makes superfluous is deleted, whole segments at a time", a
 });
 
 test("a state of many pieces comes back byte by byte", async () => {
-  const directory = temporaryDirectory();
+  const directory = temporaryFolder();
   const { journal } = await openNoting(directory);
   const at = firstEntries(3)[2] ?? expect.fail();
   const state = new Uint8Array(3_500_001).map((_, index) => index * 7);
@@ -92,7 +92,7 @@ test.for([
   { its: "a subtree too long", tree: { size: 10, roots: [root, root, root] } },
   { its: "not one of hashes", tree: { size: 10, roots: [root, "0".repeat(32)] } },
 ])("a snapshot whose tree is $its is damaged", async ({ tree }) => {
-  const directory = temporaryDirectory();
+  const directory = temporaryFolder();
   const { journal } = await openNoting(directory);
   await journal.write([{ kind: "install", snapshot: snapshotAt(at) }]);
   await journal.close();

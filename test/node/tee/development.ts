@@ -1,7 +1,5 @@
 /** The simulator's own hierarchy and PCCS in this process, with the test's clock. */
 import { createServer } from "node:http";
-import type { AddressInfo } from "node:net";
-import { onTestFinished } from "vitest";
 import type { CollateralFault } from "../../../simulator/src/faults.ts";
 import {
   type Answer,
@@ -14,6 +12,7 @@ import { teeTcbSvn } from "../../../simulator/src/pki/device.ts";
 import { createPki, type Pki } from "../../../simulator/src/pki/pki.ts";
 import { encodeQuote, encodeSignedRegion } from "../../../simulator/src/quote/layout.ts";
 import { quoteSigner } from "../../../simulator/src/quote/signer.ts";
+import { listenLocally } from "../../support/servers.ts";
 
 export const model = { fmspc: "00de57ac0000", authority: "platform" } as const;
 
@@ -87,12 +86,10 @@ export async function startPccs(
     const reply = await change({ path, query, faults, now }, answer);
     response.writeHead(reply.status, reply.headers).end(reply.body);
   });
-  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
-  const { port } = server.address() as AddressInfo;
+  const port = await listenLocally(server);
   const close = () => {
     server.closeAllConnections();
     server.close();
   };
-  onTestFinished(close);
   return { state, url: `http://127.0.0.1:${port}`, close };
 }

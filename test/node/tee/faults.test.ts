@@ -10,16 +10,10 @@ import { guestAgent } from "../../../node/src/tee/own/agent.ts";
 import { type Enclave, openEnclave } from "../../../node/src/tee/own/enclave.ts";
 import { walletOf } from "../../../node/src/tee/own/wallet.ts";
 import { faultOf } from "../../support/faults.ts";
+import { temporaryFolder } from "../../support/folders.ts";
 import { recordingLog } from "../../support/recorders.ts";
 import { type Simulator, type SimulatorOptions, startSimulator } from "../../support/simulator.ts";
-import {
-  admissionOf,
-  chainOf,
-  proverOf,
-  temporaryDirectory,
-  type VerifierChange,
-  verificationOf,
-} from "./support.ts";
+import { admissionOf, chainOf, proverOf, type VerifierChange, verificationOf } from "./support.ts";
 
 let simulator: Simulator;
 let enclave: Enclave;
@@ -122,7 +116,7 @@ test("a clock that was turned back does not keep collateral alive: the chain's t
 test("only listed OS measurements are accepted where some are listed", async () => {
   const { mrTd, rtmr0, rtmr1, rtmr2 } = await measurementsIn(enclave);
   const file = (image: object) => {
-    const path = join(temporaryDirectory(), "images.json");
+    const path = join(temporaryFolder(), "images.json");
     writeFileSync(path, JSON.stringify([{ name: "simulator", ...image }]));
     return path;
   };

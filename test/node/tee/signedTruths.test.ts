@@ -1,9 +1,8 @@
 /** A PCCS, or somebody in between, that sends only signed data, but not the data that was requested. */
 import "reflect-metadata";
 import { createServer } from "node:http";
-import type { AddressInfo } from "node:net";
 import { Extension } from "@peculiar/x509";
-import { beforeAll, expect, onTestFinished, test } from "vitest";
+import { beforeAll, expect, test } from "vitest";
 import { createCollateralStore } from "../../../node/src/tee/collateral/collateralStore.ts";
 import { fetchCollateral } from "../../../node/src/tee/collateral/pccs.ts";
 import { readRoot, verifyChainOfTrust } from "../../../node/src/tee/quote/chainOfTrust.ts";
@@ -14,9 +13,10 @@ import { issueCertificate } from "../../../simulator/src/pki/issue.ts";
 import { authorities } from "../../../simulator/src/pki/party.ts";
 import type { Pki } from "../../../simulator/src/pki/pki.ts";
 import { faultOf } from "../../support/faults.ts";
+import { temporaryFolder } from "../../support/folders.ts";
 import { recordingLog } from "../../support/recorders.ts";
+import { listenLocally } from "../../support/servers.ts";
 import { type Change, hierarchy, model, quoteOf, startPccs } from "./development.ts";
-import { temporaryDirectory } from "./support.ts";
 
 const hourMs = 3_600_000;
 const patience = { timeout: 60_000 };
@@ -29,7 +29,7 @@ function storeAt(pccsUrl: string, clockMs = () => 0) {
   return createCollateralStore({
     pccsUrl,
     root: readRoot(pki.root.der),
-    directory: temporaryDirectory(),
+    directory: temporaryFolder(),
     graceMs: 0,
     refreshAfterMs: hourMs,
     fetchMsMax: 60_000,
@@ -118,9 +118,7 @@ test("no certificate but the configured root tells where else a node asks", asyn
     asked.push(request.url ?? "");
     response.end("00");
   });
-  await new Promise<void>((resolve) => inside.listen(0, "127.0.0.1", resolve));
-  onTestFinished(() => void inside.close());
-  const { port } = inside.address() as AddressInfo;
+  const port = await listenLocally(inside);
 
   const named = await rootNaming(`http://127.0.0.1:${port}/admin/shutdown?now`);
   const { url } = await startPccs(pki, async (question, answer) => {

@@ -3,10 +3,10 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { logFileIn } from "../../../node/src/telemetry/logFile.ts";
 import { createLogger } from "../../../node/src/telemetry/logger.ts";
-import { temporaryDirectory } from "../storage/sample.ts";
+import { temporaryFolder } from "../../support/folders.ts";
 
 function logging() {
-  const folder = join(temporaryDirectory(), "logs");
+  const folder = join(temporaryFolder(), "logs");
   const lines: string[] = [];
   const destination = { write: (line: string) => void lines.push(line) };
   const log = createLogger({ level: "info", destination, copy: logFileIn(folder) });
@@ -25,7 +25,7 @@ test("the file has the lines of the output, as redacted, for the node's user alo
 });
 
 test("two files of bounded size keep the newest lines, also over restarts", () => {
-  const folder = temporaryDirectory();
+  const folder = temporaryFolder();
   for (const line of ["één\n", "two\n", "six\n", "ten\n", "end\n"]) logFileIn(folder, 8)(line);
   const files = readdirSync(folder).map((name) => [name, readFileSync(join(folder, name), "utf8")]);
   expect(Object.fromEntries(files)).toEqual({

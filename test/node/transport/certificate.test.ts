@@ -4,20 +4,19 @@ import { isIP } from "node:net";
 import { connect } from "node:tls";
 import { expect, onTestFinished, test } from "vitest";
 import { createTlsIdentity } from "../../../node/src/transport/identity.ts";
+import { listenLocally, portOf } from "../../support/servers.ts";
 
 async function serve(host: string): Promise<{ server: Server; certificate: string }> {
   const { certificate, privateKey } = await createTlsIdentity(host);
   const key = privateKey.export({ type: "pkcs8", format: "pem" });
   const server = createServer({ cert: certificate, key });
-  onTestFinished(() => void server.close());
-  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
+  await listenLocally(server);
   return { server, certificate };
 }
 
 /** What a client reports that trusts this certificate and expects to reach `host`. */
 async function verdictOn(server: Server, ca: string, host: string): Promise<string> {
-  const listening = server.address();
-  const port = typeof listening === "object" && listening !== null ? listening.port : 0;
+  const port = portOf(server);
   const servername = isIP(host) ? "" : host;
   return new Promise((resolve) => {
     const socket = connect({ port, host: "127.0.0.1", ca, servername });

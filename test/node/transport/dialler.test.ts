@@ -3,6 +3,7 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { connect, createServer, type Socket } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
+import { listenLocally } from "../../support/servers.ts";
 import { alice, bob, eventually, startPeer } from "./support.ts";
 
 const listening = `
@@ -47,14 +48,11 @@ test.runIf(process.platform === "linux")(
 
 test("an address that takes connections and says nothing is given up as well", async () => {
   const taken: Socket[] = [];
-  const server = createServer((socket) => void taken.push(socket)).listen(0, "127.0.0.1");
-  await once(server, "listening");
+  const server = createServer((socket) => void taken.push(socket));
   onTestFinished(() => {
     for (const socket of taken) socket.destroy();
-    server.close();
   });
-  const address = server.address();
-  const port = typeof address === "object" && address !== null ? address.port : 0;
+  const port = await listenLocally(server);
   const a = await startPeer(alice, { limits: { connectMs: 600_000, helloMs: 50 } });
   a.peers.setRoster([{ member: bob, peerEndpoint: `127.0.0.1:${port}` }]);
   await eventually(() => taken.length > 1);

@@ -6,15 +6,8 @@ import type { Appraisal } from "../../../node/src/runtime/attestation.ts";
 import { encodeFrame } from "../../../node/src/transport/codec.ts";
 import { protocolVersion } from "../../../node/src/transport/header.ts";
 import { createBootIdentity } from "../../../node/src/transport/identity.ts";
-import { helloOf, knockAs, knockPlainly, nowhere } from "./stranger.ts";
+import { aliceKnowingBob, helloOf, knockAs, knockPlainly, nowhere } from "./stranger.ts";
 import { alice, appraisal, bob, carol, eventually, proofOf, startPeer } from "./support.ts";
-
-/** Alice, with bob on her roster. The test has bob's key. */
-async function aliceKnowingBob(options: Parameters<typeof startPeer>[1] = {}) {
-  const a = await startPeer(alice, options);
-  a.peers.setRoster([nowhere(bob)]);
-  return { a, key: await createBootIdentity() };
-}
 
 const confidence = encodeFrame({
   kind: "message",

@@ -1,16 +1,16 @@
 import { expect, test } from "vitest";
 import { rejection } from "../../../node/src/transport/rejection.ts";
 import { createRejections } from "../../../node/src/transport/rejections.ts";
-import { type Line, recordingLog } from "./support.ts";
+import { recordingLog } from "../../support/recorders.ts";
 
 function arrange() {
-  const lines: Line[] = [];
+  const { log, lines } = recordingLog();
   let nowMs = 0;
   let counted = 0;
   const count = () => {
     counted += 1;
   };
-  const rejections = createRejections(recordingLog(lines), count, () => nowMs);
+  const rejections = createRejections(log, count, () => nowMs);
   return {
     lines,
     rejections,

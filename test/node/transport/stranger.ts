@@ -13,7 +13,9 @@ import {
   createBootIdentity,
   tlsOptions,
 } from "../../../node/src/transport/identity.ts";
-import { cluster, proofOf, type TestPeer } from "./support.ts";
+import type { PeersOptions } from "../../../node/src/transport/peers.ts";
+import { listenLocally } from "../../support/servers.ts";
+import { alice, bob, cluster, proofOf, startPeer, type TestPeer } from "./support.ts";
 
 export type Stranger<S> = {
   readonly socket: S;
@@ -77,13 +79,17 @@ export async function startPuppet(
     socket.on("error", () => {});
     socket.once("data", () => socket.write(helloOf(proofOf(member, own)), () => then(socket)));
   });
-  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
   onTestFinished(() => {
     for (const socket of sockets) socket.destroy();
-    server.close();
   });
-  const listening = server.address();
-  const port = typeof listening === "object" && listening !== null ? listening.port : 0;
+  const port = await listenLocally(server);
   const address: PeerAddress = { member, peerEndpoint: `127.0.0.1:${port}` };
   return { boot: { member, bootKey: own.bootKey }, address };
+}
+
+/** Alice has Bob on her roster, but cannot reach him. `key` is for a caller who claims to be Bob. */
+export async function aliceKnowingBob(options: Partial<PeersOptions> = {}) {
+  const a = await startPeer(alice, options);
+  a.peers.setRoster([nowhere(bob)]);
+  return { a, key: await createBootIdentity() };
 }

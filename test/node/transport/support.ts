@@ -1,26 +1,14 @@
-/** Members on loopback, with real sockets and real keys. Only the attestation is simulated. */
-import { createHash } from "node:crypto";
 import { onTestFinished, vi } from "vitest";
 import type { Message } from "../../../node/src/consensus/message.ts";
-import {
-  type Boot,
-  type Digest,
-  hash,
-  type MemberId,
-  memberId,
-} from "../../../node/src/consensus/state/ids.ts";
+import { type Boot, type MemberId, memberId } from "../../../node/src/consensus/state/ids.ts";
 import type { Appraisal, BootProof } from "../../../node/src/runtime/attestation.ts";
-import type {
-  Log,
-  PeerAddress,
-  PeerRequest,
-  PeerResponse,
-} from "../../../node/src/runtime/ports.ts";
+import type { PeerAddress, PeerRequest, PeerResponse } from "../../../node/src/runtime/ports.ts";
 import { type BootIdentity, createBootIdentity } from "../../../node/src/transport/identity.ts";
 import { openPeers, type PeersOptions } from "../../../node/src/transport/peers.ts";
+import { recordingLog } from "../../support/recorders.ts";
+import { sha256 } from "../consensus/support.ts";
 
-export const digest: Digest = (previous, bytes) =>
-  hash(createHash("sha256").update(Buffer.from(previous, "hex")).update(bytes).digest("hex"));
+export const digest = sha256;
 
 export const cluster = { chainId: 31_337, contract: `0x${"c0".repeat(20)}` };
 export const [alice, bob, carol] = ["a1", "b0", "ca"].map((byte) =>
@@ -57,22 +45,6 @@ export const appraisal: Appraisal = {
   advisoryIds: [],
 };
 
-export type Line = { readonly level: string; readonly fields: object; readonly sentence: string };
-
-export function recordingLog(lines: Line[]): Log {
-  const at = (level: string) => (fields: object, sentence: string) => {
-    lines.push({ level, fields, sentence });
-  };
-  const log: Log = {
-    debug: at("debug"),
-    info: at("info"),
-    warn: at("warn"),
-    error: at("error"),
-    child: () => log,
-  };
-  return log;
-}
-
 export type TestPeer = Awaited<ReturnType<typeof startPeer>>;
 
 /** A member's peer channel that records everything that happens to it. It is closed when the test ends. */
@@ -84,7 +56,7 @@ export async function startPeer(self: MemberId, options: Partial<PeersOptions> =
   const unlisted = { count: 0 };
   const answering: boolean[] = [];
   const counts = new Map<string, number>();
-  const lines: Line[] = [];
+  const { log, lines } = recordingLog();
   const answers: { current: (from: Boot, request: PeerRequest) => Promise<PeerResponse> } = {
     current: () => Promise.reject(new Error("no answer was arranged")),
   };
@@ -108,7 +80,7 @@ export async function startPeer(self: MemberId, options: Partial<PeersOptions> =
       message: (from, message) => messages.push({ from, message }),
       request: (from, request) => answers.current(from, request),
     },
-    log: recordingLog(lines),
+    log,
     count: (name, labels, by = 1) => {
       const key = `${name} ${Object.values(labels ?? {}).join(" ")}`;
       counts.set(key, (counts.get(key) ?? 0) + by);

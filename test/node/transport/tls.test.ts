@@ -1,17 +1,19 @@
 /** Connections that are refused before anyone sends `hello`. */
 import { once } from "node:events";
-import type { AddressInfo } from "node:net";
 import { connect, createServer } from "node:tls";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import { createBootIdentity, tlsOptions } from "../../../node/src/transport/identity.ts";
-import { ecdsaIdentity, helloOf, knock, knockAs, knockPlainly, nowhere } from "./stranger.ts";
+import { listenLocally } from "../../support/servers.ts";
+import {
+  aliceKnowingBob,
+  ecdsaIdentity,
+  helloOf,
+  knock,
+  knockAs,
+  knockPlainly,
+  nowhere,
+} from "./stranger.ts";
 import { alice, bob, eventually, proofOf, startPeer } from "./support.ts";
-
-async function aliceKnowingBob() {
-  const a = await startPeer(alice);
-  a.peers.setRoster([nowhere(bob)]);
-  return { a, key: await createBootIdentity() };
-}
 
 test("a client without a certificate is refused", async () => {
   const { a } = await aliceKnowingBob();
@@ -79,10 +81,7 @@ test("a member dialled by its host's name is asked for by that name, as a gatewa
     names.push(socket.servername);
     socket.destroy();
   });
-  gateway.listen(0, "127.0.0.1");
-  await once(gateway, "listening");
-  onTestFinished(() => void gateway.close());
-  const { port } = gateway.address() as AddressInfo;
+  const port = await listenLocally(gateway);
 
   const a = await startPeer(alice);
   a.peers.setRoster([{ member: bob, peerEndpoint: `localhost:${port}` }]);

@@ -3,7 +3,7 @@ import { existsSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
 import { join, resolve } from "node:path";
 import { expect, test } from "vitest";
-import { temporaryDir } from "../lib/program.ts";
+import { temporaryFolder } from "../../support/folders.ts";
 
 const scripts = {
   "test:a": "echo this is a",
@@ -13,7 +13,7 @@ const scripts = {
 };
 
 async function together(...names: readonly string[]) {
-  const cwd = await temporaryDir();
+  const cwd = temporaryFolder();
   await writeFile(join(cwd, "package.json"), JSON.stringify({ scripts }));
   const args = [resolve("scripts/build/together.ts"), ...names];
   return spawnSync(process.execPath, args, { cwd, encoding: "utf8", timeout: 120_000 });

@@ -1,7 +1,6 @@
 /** The adapter's guards: access to its key, its budget, and the claims that it renews. */
 import { once } from "node:events";
-import { createServer as createHttpServer, request, type Server } from "node:http";
-import type { AddressInfo } from "node:net";
+import { createServer as createHttpServer, request } from "node:http";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { WebSocket, WebSocketServer } from "ws";
 import { withBudget } from "../../../scripts/commands/adapter/budget.ts";
@@ -9,13 +8,9 @@ import { refuse } from "../../../scripts/commands/adapter/fields.ts";
 import { keepLeases } from "../../../scripts/commands/adapter/leases.ts";
 import { paymentsBy, sayHalfPosted } from "../../../scripts/commands/adapter/payments.ts";
 import { createServer } from "../../../scripts/commands/adapter/server.ts";
+import { listenLocally } from "../../support/servers.ts";
 
 const frontend = "http://localhost:3000";
-
-async function portOf(server: Server): Promise<number> {
-  await once(server.listen(0, "127.0.0.1"), "listening");
-  return (server.address() as AddressInfo).port;
-}
 
 async function serve({ isFirstCutOff = false } = {}) {
   const [written, passedOn]: [unknown[], unknown[]] = [[], []];
@@ -30,13 +25,12 @@ async function serve({ isFirstCutOff = false } = {}) {
     server.on("request", ({ headers }) => keys.push(headers["idempotency-key"]));
   }
   const ending = new AbortController();
-  onTestFinished(() => {
-    ending.abort();
-    for (const server of [member, cutOff]) server.close().closeAllConnections();
-  });
+  onTestFinished(() => ending.abort());
   const servers = isFirstCutOff ? [cutOff, member] : [member];
   const adapter = createServer({
-    members: await Promise.all(servers.map(async (one) => `http://127.0.0.1:${await portOf(one)}`)),
+    members: await Promise.all(
+      servers.map(async (one) => `http://127.0.0.1:${await listenLocally(one)}`),
+    ),
     token: "secret",
     origin: [frontend],
     address: "0xab",
@@ -45,7 +39,7 @@ async function serve({ isFirstCutOff = false } = {}) {
     onPoll: async () => void written.push("poll"),
     ending: ending.signal,
   });
-  const port = await portOf(adapter);
+  const port = await listenLocally(adapter);
   async function ask(route: string, headers = {}, body = "") {
     const [method, path] = route.split(" ");
     const sent = request({ host: "127.0.0.1", port, method, path, headers }).end(body);

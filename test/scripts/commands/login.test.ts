@@ -1,31 +1,25 @@
 /** The login command signs only for the intended node, and shows the signature to no other. */
-import { createServer, type Server as HttpServer } from "node:http";
+import { createServer } from "node:http";
 import { createServer as createSecure } from "node:https";
-import type { AddressInfo } from "node:net";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import { loginMessage } from "../../../node/src/http/signIn/login.ts";
 import { createTlsIdentity } from "../../../node/src/transport/identity.ts";
 import { main } from "../../../scripts/commands/login.ts";
 import { post } from "../../../scripts/lib/post.ts";
+import { listenLocally, portOf } from "../../support/servers.ts";
 
 const address = `0x${"17".repeat(20)}`;
 const contract = `0x${"33".repeat(20)}`;
 const words = { address, nonce: "ab".repeat(32), issuedAt: new Date(0).toISOString() };
 
-async function listen(server: HttpServer): Promise<number> {
-  onTestFinished(() => void server.close());
-  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
-  return (server.address() as AddressInfo).port;
-}
-
 /** A node that relays the login message of `endpoint`. It has no chain, so signing fails. */
 async function relay(endpoint: (own: string) => string) {
   const server = createServer((_, response) => {
-    const own = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+    const own = `http://127.0.0.1:${portOf(server)}`;
     const message = loginMessage({ endpoint: endpoint(own), chainId: 1, contract }, words);
     response.end(JSON.stringify({ message }));
   });
-  const url = `http://127.0.0.1:${await listen(server)}`;
+  const url = `http://127.0.0.1:${await listenLocally(server)}`;
   const signing = ["--unlocked", address, "--rpc", "http://127.0.0.1:1"];
   return (...more: readonly string[]) => main([url, ...signing, ...more]);
 }
@@ -51,7 +45,7 @@ test("nothing is said to a node before it has shown the key that was pinned", as
     heard.push(request.url ?? "");
     response.end("{}");
   });
-  const url = new URL(`https://127.0.0.1:${await listen(server)}/login`);
+  const url = new URL(`https://127.0.0.1:${await listenLocally(server)}/login`);
   const pin = `sha256//${Buffer.from(tlsKey, "hex").toString("base64")}`;
   const other = `sha256//${Buffer.from("75".repeat(32), "hex").toString("base64")}`;
   await expect(post(url, {}, other)).rejects.toThrow(`speaks with ${pin}, expected ${other}`);

@@ -1,20 +1,11 @@
 /** What `new` refuses. `test/cluster/package.test.ts` runs what it makes. */
-import {
-  mkdirSync,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  symlinkSync,
-  writeFileSync,
-} from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, expect, test } from "vitest";
+import { expect, test } from "vitest";
+import { sharedFolder } from "../../support/folders.ts";
 import { runCommand } from "../run.ts";
 
-const folder = mkdtempSync(join(tmpdir(), "new-"));
-afterAll(() => rmSync(folder, { recursive: true }));
+const folder = sharedFolder();
 
 test.each([
   ["My Service", "expected a lower-case letter"],

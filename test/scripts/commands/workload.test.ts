@@ -9,8 +9,8 @@ import { layoutOf } from "../../../scripts/testbed/cluster/layout.ts";
 import { chainPortOf } from "../../../scripts/testbed/cluster/ports.ts";
 import { writeRecord } from "../../../scripts/testbed/cluster/record.ts";
 import { type Anvil, startAnvil } from "../../support/anvil.ts";
+import { temporaryFolder } from "../../support/folders.ts";
 import { deployMembership } from "../../support/membership.ts";
-import { temporaryDir } from "../lib/program.ts";
 
 const user = `${"a1".repeat(20)}/${"c0".repeat(32)}`;
 const other = `${"a1".repeat(20)}/${"c1".repeat(32)}`;
@@ -65,7 +65,7 @@ test("nobody else does, and is told whose call it is", async () => {
 });
 
 test("without a contract it is the local cluster's, whose chain signs for the owner", async () => {
-  const dataDir = await temporaryDir();
+  const dataDir = temporaryFolder();
   const local = () => main([user, "--role", "local", "--data-dir", dataDir, "--yes"]);
   await expect(local()).rejects.toThrow(/^expected --contract and --rpc, or a local cluster: /);
   const self = identityOf(process.pid) ?? expect.unreachable();

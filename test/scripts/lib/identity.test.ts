@@ -2,10 +2,11 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { run } from "../../../scripts/lib/child.ts";
 import { identityOf, isRunning, signalVerified } from "../../../scripts/lib/identity.ts";
-import { program, temporaryDir } from "./program.ts";
+import { temporaryFolder } from "../../support/folders.ts";
+import { program } from "./program.ts";
 
 test("a process that ended does not run, even before its pid is free again", async () => {
-  const child = await run(program("", join(await temporaryDir(), "log")));
+  const child = await run(program("", join(temporaryFolder(), "log")));
   await child.ended;
   expect(isRunning(child.identity)).toBe(false);
 });

@@ -3,13 +3,13 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { lastLines } from "../../../scripts/lib/logLines.ts";
 import { shellWord } from "../../../scripts/lib/shellWord.ts";
-import { temporaryDir } from "./program.ts";
+import { temporaryFolder } from "../../support/folders.ts";
 
 const entry = (level: string, msg: string, more = {}) =>
   JSON.stringify({ level, time: "2026-01-02T03:04:05.678Z", pid: 7, hostname: "h", ...more, msg });
 
 test("of a log in JSON the last warnings are shown as a person reads them", async () => {
-  const log = join(await temporaryDir(), "node.log");
+  const log = join(temporaryFolder(), "node.log");
   const lines = [
     entry("info", "starting"),
     entry("error", "the disk is full", { path: "/data", needed: { bytes: 5 } }),

@@ -1,7 +1,7 @@
-import { chmodSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { chmodSync, existsSync, readFileSync, writeFileSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { temporaryFolder } from "../../support/folders.ts";
 
 const wanted = {
   dependency: "@foundry-rs/anvil",
@@ -11,7 +11,7 @@ const wanted = {
 let folder: string;
 
 beforeEach(() => {
-  folder = mkdtempSync(join(tmpdir(), "npm-program-"));
+  folder = temporaryFolder();
   const { PATH: path = "" } = process.env;
   vi.stubEnv("PATH", `${folder}${delimiter}${path}`);
   vi.stubEnv("XDG_CACHE_HOME", join(folder, "cache"));
@@ -22,7 +22,6 @@ beforeEach(() => {
 afterEach(() => {
   vi.unstubAllEnvs();
   vi.restoreAllMocks();
-  rmSync(folder, { recursive: true });
 });
 
 /** Stands in for npm. It notes each call. */

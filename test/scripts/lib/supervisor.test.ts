@@ -4,7 +4,8 @@ import { expect, onTestFinished, test } from "vitest";
 import { isRunning } from "../../../scripts/lib/identity.ts";
 import { createSupervisor, type Supervisor } from "../../../scripts/lib/supervisor.ts";
 import { becomes } from "../../../scripts/lib/wait.ts";
-import { program, temporaryDir } from "./program.ts";
+import { temporaryFolder } from "../../support/folders.ts";
+import { program } from "./program.ts";
 
 const idle = "console.log('up'); setInterval(() => {}, 1000)";
 const deaf = "process.on('SIGTERM', () => {}); console.log('up'); setInterval(() => {}, 1000)";
@@ -14,7 +15,7 @@ type Watched = { readonly supervisor: Supervisor; readonly lines: string[]; log:
 
 async function supervise({ isUp } = { isUp: true }): Promise<Watched> {
   const lines: string[] = [];
-  const log = join(await temporaryDir(), "part.log");
+  const log = join(temporaryFolder(), "part.log");
   const supervisor = createSupervisor({
     changed: () => undefined,
     report: (line) => lines.push(line),

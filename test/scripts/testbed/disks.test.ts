@@ -1,17 +1,14 @@
-import { mkdir, mkdtemp, readdir, rm, writeFile } from "node:fs/promises";
+import { mkdir, readdir, writeFile } from "node:fs/promises";
 import { createServer } from "node:net";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { copyInto } from "../../../scripts/testbed/disks.ts";
+import { temporaryFolder } from "../../support/folders.ts";
 
 test("a disk is copied without what belongs to running processes: locks and sockets", async () => {
-  const folder = await mkdtemp(join(tmpdir(), "disks-"));
+  const folder = temporaryFolder();
   const door = createServer();
-  onTestFinished(async () => {
-    door.close();
-    await rm(folder, { recursive: true });
-  });
+  onTestFinished(() => void door.close());
   const [from, to] = [join(folder, "from"), join(folder, "to")];
   await mkdir(join(from, "services"), { recursive: true });
   for (const name of ["lock", "log"]) await writeFile(join(from, name), name);

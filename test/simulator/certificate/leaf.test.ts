@@ -5,6 +5,7 @@ import { X509Certificate } from "@peculiar/x509";
 import { describe, expect, test } from "vitest";
 import { encodeByteArrays } from "../../../simulator/src/certificate/extensions.ts";
 import { replayRegister, runtimeEvent } from "../../../simulator/src/measurement/register.ts";
+import { listenLocally } from "../../support/servers.ts";
 import { attested, statusOf } from "../pccs/support.ts";
 import { decodeAttestation } from "../quote/scale.ts";
 import { appId, call, type Running, running } from "../support.ts";
@@ -148,16 +149,12 @@ describe("a leaf of dstack", () => {
     });
     const [leaf, authority, root] = certificate_chain;
     const server = createServer({ key, cert: leaf + authority }, (socket) => socket.end("hello"));
-    await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
-    const address = server.address();
-    if (address === null || typeof address === "string") throw new Error("expected a port");
-    const { port } = address;
+    const port = await listenLocally(server);
     const greeting = await new Promise<string>((resolve, reject) => {
       const socket = connect({ port, host: "127.0.0.1", servername: "localhost", ca: root });
       socket.on("error", reject);
       socket.on("data", (chunk) => resolve(chunk.toString()));
     });
-    await new Promise((resolve) => server.close(resolve));
     expect(greeting).toBe("hello");
   });
 });

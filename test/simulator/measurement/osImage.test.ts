@@ -6,7 +6,8 @@ import { DstackClient } from "@phala/dstack-sdk";
 import { describe, expect, test, vi } from "vitest";
 import { parseCommandLine } from "../../../simulator/src/cli.ts";
 import { inventedImage, parseBootLog } from "../../../simulator/src/measurement/osImage.ts";
-import { running, temporaryFolder } from "../support.ts";
+import { temporaryFolder } from "../../support/folders.ts";
+import { running } from "../support.ts";
 
 const digest = createHash("sha384").update("a kernel").digest("hex");
 const entry = { imr: 1, event_type: 2147483651, digest, event: "", event_payload: "00ff" };
@@ -55,7 +56,7 @@ describe("an image", () => {
   });
 
   test("decides what quote, log, Info and configuration say alike", async () => {
-    const folder = await temporaryFolder();
+    const folder = temporaryFolder();
     const [bootLog, mrtd, hash] = [join(folder, "log.json"), "ab".repeat(48), "cd".repeat(32)];
     await writeFile(bootLog, JSON.stringify([entry, { ...entry, imr: 0 }]));
     const args = ["--boot-log", bootLog, "--mrtd", mrtd, "--os-image-hash", hash];

@@ -6,7 +6,8 @@ import { describe, expect, test } from "vitest";
 import type { CollateralFault } from "../../../simulator/src/faults.ts";
 import { validityAt } from "../../../simulator/src/pccs/documents.ts";
 import { isLoopback } from "../../../simulator/src/pccs/server.ts";
-import { freePort, running } from "../support.ts";
+import { freePort } from "../../support/processes.ts";
+import { running } from "../support.ts";
 import {
   type Attested,
   attested,

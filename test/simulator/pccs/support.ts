@@ -5,7 +5,8 @@ import { type Collateral, getCollateral, QuoteVerifier } from "@phala/dcap-qvl";
 import { DstackClient } from "@phala/dstack-sdk";
 import type { CollateralFault } from "../../../simulator/src/faults.ts";
 import type { SimulatorSettings } from "../../../simulator/src/simulator.ts";
-import { freePort, type Running, running } from "../support.ts";
+import { freePort } from "../../support/processes.ts";
+import { type Running, running } from "../support.ts";
 
 export type Attested = Running & { readonly pccs: string };
 

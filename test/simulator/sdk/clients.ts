@@ -1,7 +1,8 @@
 /** The published clients of the guest agent, each over both transports. */
 import { DstackClient, TappdClient } from "@phala/dstack-sdk";
 import type { SimulatorSettings } from "../../../simulator/src/simulator.ts";
-import { freePort, type Running, running } from "../support.ts";
+import { freePort } from "../../support/processes.ts";
+import { type Running, running } from "../support.ts";
 
 export type Transport = "unix" | "tcp";
 export const transports: readonly Transport[] = ["unix", "tcp"];

@@ -1,19 +1,14 @@
-import { once } from "node:events";
 import { setGlobalProxyFromEnv } from "node:http";
-import { createServer, type Server, type Socket } from "node:net";
-import { afterEach, expect, onTestFinished, test } from "vitest";
+import { createServer, type Socket } from "node:net";
+import { expect, onTestFinished, test } from "vitest";
 import {
   type Endpoint,
   RpcRefusal,
   rpcEndpoint,
 } from "../../../../node/src/chain/endpoints/rpc.ts";
+import { listenLocally } from "../../../support/servers.ts";
 
 const apiKey = "key-0123456789";
-const servers: Server[] = [];
-
-afterEach(() => {
-  for (const server of servers.splice(0)) server.close();
-});
 
 /** An endpoint whose connections go to `serve`, which has only the socket. */
 async function endpointOf(serve: (socket: Socket) => void): Promise<Endpoint> {
@@ -21,11 +16,7 @@ async function endpointOf(serve: (socket: Socket) => void): Promise<Endpoint> {
     socket.on("error", () => undefined);
     serve(socket);
   });
-  servers.push(server);
-  server.listen(0, "127.0.0.1");
-  await once(server, "listening");
-  const address = server.address();
-  const port = typeof address === "object" && address !== null ? address.port : 0;
+  const port = await listenLocally(server);
   return rpcEndpoint(`http://user:secret@127.0.0.1:${port}/v3/${apiKey}`, 0, 5_000);
 }
 
@@ -62,11 +53,7 @@ test("where the environment names a proxy, endpoints are asked through it", asyn
       socket.write(result("0x1"));
     });
   });
-  servers.push(proxy);
-  proxy.listen(0, "127.0.0.1");
-  await once(proxy, "listening");
-  const address = proxy.address();
-  const port = typeof address === "object" && address !== null ? address.port : 0;
+  const port = await listenLocally(proxy);
   onTestFinished(setGlobalProxyFromEnv({ http_proxy: `http://127.0.0.1:${port}` }));
   const endpoint = rpcEndpoint("http://chain.invalid/v3", 0, 5_000);
   expect(await endpoint.call("eth_chainId", [])).toBe("0x1");

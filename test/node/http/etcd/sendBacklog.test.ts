@@ -1,21 +1,17 @@
 import { once } from "node:events";
 import { createServer, type ServerResponse } from "node:http";
-import { type AddressInfo, connect } from "node:net";
-import { expect, onTestFinished, test } from "vitest";
+import { connect } from "node:net";
+import { expect, test } from "vitest";
 import { createSendBacklog, send } from "../../../../node/src/http/etcd/sendBacklog.ts";
+import { listenLocally } from "../../../support/servers.ts";
 import { base64, client } from "./client.ts";
 
 const mebibyte = 1_024 * 1_024;
 
 /** Clients that send requests, but read nothing until they are told to. */
 async function startServer() {
-  const server = createServer().listen(0, "127.0.0.1");
-  await once(server, "listening");
-  const { port } = server.address() as AddressInfo;
-  onTestFinished(() => {
-    server.closeAllConnections();
-    server.close();
-  });
+  const server = createServer();
+  const port = await listenLocally(server);
   return async () => {
     const socket = connect(port, "127.0.0.1").pause();
     socket.on("error", () => undefined);

@@ -6,7 +6,7 @@ import {
   constants,
   type SecureClientSessionOptions,
 } from "node:http2";
-import { type AddressInfo, createServer, connect as dial, type Socket } from "node:net";
+import { createServer, connect as dial, type Socket } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
 import { type Connection, openConnection } from "../../../../node/src/http/http2/connection.ts";
 import {
@@ -27,6 +27,7 @@ import {
   type Stream,
   send,
 } from "../../../../node/src/http/http2/stream.ts";
+import { listenLocally } from "../../../support/servers.ts";
 
 const head = literal(":status", "200");
 
@@ -61,11 +62,8 @@ async function serve(answer: Answer, idleMs = 10_000, greetingMs = 10_000) {
   });
   onTestFinished(() => {
     for (const socket of sockets) socket.destroy();
-    server.close();
   });
-  server.listen(0, "127.0.0.1");
-  await once(server, "listening");
-  return { port: (server.address() as AddressInfo).port, connections, sockets };
+  return { port: await listenLocally(server), connections, sockets };
 }
 
 function open(port: number, options: SecureClientSessionOptions = {}): ClientHttp2Session {

@@ -1,6 +1,6 @@
 import { once } from "node:events";
 import { createServer, request } from "node:http";
-import { type AddressInfo, connect as connectPlain } from "node:net";
+import { connect as connectPlain } from "node:net";
 import { afterEach, expect, test } from "vitest";
 import { WebSocket } from "ws";
 import { bootKey } from "../../../../node/src/consensus/state/ids.ts";
@@ -16,6 +16,7 @@ import { newNodeState } from "../../../../node/src/runtime/nodeState.ts";
 import type { LiveReport } from "../../../../node/src/runtime/report/live.ts";
 import { certifyClient } from "../../../../node/src/transport/certificate.ts";
 import { recordingCount, recordingLog } from "../../../support/recorders.ts";
+import { listenLocally } from "../../../support/servers.ts";
 
 const host = "127.0.0.1";
 const neverMs = 3_600_000;
@@ -46,10 +47,8 @@ async function serve(given: Partial<LiveLimits>, live = newService().live) {
   const limits = { streamsMax: 8, missedMax: 3, everyMs: neverMs, lookMs: 5, ...given };
   const stream = serveLive({ live }, count, limits);
   const server = createServer({ shouldUpgradeCallback: asksForLive });
-  server.on("upgrade", stream.welcome).listen(0, host);
-  await once(server, "listening");
-  ending.push(() => server.close());
-  const { port } = server.address() as AddressInfo;
+  server.on("upgrade", stream.welcome);
+  const port = await listenLocally(server);
   return { stream, counted, open: () => connect(port) };
 }
 

@@ -1,14 +1,14 @@
 /** Watched tables over WebSockets. */
 import { once } from "node:events";
 import { createServer } from "node:http";
-import type { AddressInfo } from "node:net";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import { WebSocket } from "ws";
 import { createApp } from "../../../../node/src/http/app.ts";
 import { clientsBehind, noteClient } from "../../../../node/src/http/clientAddress.ts";
 import { asksForTable } from "../../../../node/src/http/routes/serviceRoutes.ts";
 import { serveTableSockets } from "../../../../node/src/http/routes/tableSocket.ts";
 import { loneStore } from "../../../support/loneStore.ts";
+import { listenLocally } from "../../../support/servers.ts";
 import { fixture } from "../fixture.ts";
 
 async function serve(store = loneStore()) {
@@ -24,9 +24,8 @@ async function serve(store = loneStore()) {
   const server = createServer({ shouldUpgradeCallback: asksForTable(parts.services) });
   const findClient = clientsBehind(["127.0.0.1"]);
   server.on("upgrade", (request) => noteClient(request, findClient));
-  await once(server.on("upgrade", sockets.welcome).listen(0, "127.0.0.1"), "listening");
-  onTestFinished(() => void server.close());
-  const { port } = server.address() as AddressInfo;
+  server.on("upgrade", sockets.welcome);
+  const port = await listenLocally(server);
   const open = (from = "10.0.0.1") =>
     new WebSocket(`ws://127.0.0.1:${port}/flags`, { headers: { "x-forwarded-for": from } });
   return { app, sockets, streams, open };

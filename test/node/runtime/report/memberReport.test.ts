@@ -16,6 +16,7 @@ import {
   peerStatuses,
 } from "../../../../node/src/runtime/report/memberReport.ts";
 import { addressIn, logOf, replicaIn, rosterIn } from "../../../support/signedCheckpoints.ts";
+import { appraisal } from "../../transport/support.ts";
 
 const nowMs = 10_000;
 const roster = rosterIn([0, 1, 2, 3]);
@@ -36,15 +37,6 @@ const records = roster.members.map(
   }),
 );
 
-const appraisal = {
-  composeHash: "c5".repeat(32),
-  appId: "a9".repeat(20),
-  instanceId: "1d".repeat(20),
-  osImageHash: null,
-  deviceId: "de".repeat(32),
-  tcbStatus: "UpToDate",
-  advisoryIds: [],
-};
 const proof = {} as BootProof;
 const verdicts = new Map<BootKey, Verdict>([
   [keyOf(1), { kind: "verified", proof, appraisal, atMs: nowMs - 1_500.4 }],

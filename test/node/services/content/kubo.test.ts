@@ -1,5 +1,4 @@
 import { createServer } from "node:http";
-import type { AddressInfo } from "node:net";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { createApp } from "../../../../node/src/http/app.ts";
 import { cidOf } from "../../../../node/src/services/content/cid.ts";
@@ -7,6 +6,7 @@ import { contentIn } from "../../../../node/src/services/content/index.ts";
 import { filesAt } from "../../../../node/src/services/content/kubo.ts";
 import { partBytes } from "../../../../node/src/services/content/parts.ts";
 import { inMemory } from "../../../../node/src/testing/inMemory.ts";
+import { listenLocally } from "../../../support/servers.ts";
 import { fixture } from "../../http/fixture.ts";
 import { type KuboApi, startKuboApi } from "./kuboApi.ts";
 
@@ -55,21 +55,17 @@ test("a Kubo node that wants a login gets the one in its URL", async () => {
   const server = createServer(({ headers }, response) =>
     response.writeHead(headers.authorization === `Basic ${btoa("ann:p@ss")}` ? 200 : 403).end(),
   );
-  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
-  const { port } = server.address() as AddressInfo;
+  const port = await listenLocally(server);
   const cid = await cidOf(Buffer.from("one"));
   expect(await filesAt(`http://ann:p%40ss@127.0.0.1:${port}`).has(cid)).toBe(true);
   await expect(filesAt(`http://127.0.0.1:${port}`).has(cid)).rejects.toThrow("it answers 403");
-  server.close();
 });
 
 test("what hands out more than it was asked for has no file", async () => {
   const server = createServer((_, response) => response.end(Buffer.alloc(partBytes + 1)));
-  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
-  const { port } = server.address() as AddressInfo;
+  const port = await listenLocally(server);
   const cid = await cidOf(Buffer.alloc(partBytes + 1));
   expect(await filesAt(`http://127.0.0.1:${port}`).part(cid, 0)).toBe(null);
-  server.close();
 });
 
 test("members keep their files there, and believe nothing that comes back", async () => {

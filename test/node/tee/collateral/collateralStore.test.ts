@@ -5,9 +5,9 @@ import { createCollateralStore } from "../../../../node/src/tee/collateral/colla
 import { readRoot } from "../../../../node/src/tee/quote/chainOfTrust.ts";
 import type { Pki } from "../../../../simulator/src/pki/pki.ts";
 import { faultOf } from "../../../support/faults.ts";
+import { temporaryFolder } from "../../../support/folders.ts";
 import { recordingLog } from "../../../support/recorders.ts";
 import { hierarchy, model, type Pccs, startPccs } from "../development.ts";
-import { temporaryDirectory } from "../support.ts";
 
 const hourMs = 3_600_000;
 const dayMs = 24 * hourMs;
@@ -44,7 +44,7 @@ const isOf = (name: string) => (path: string) => path.includes(name);
 
 test("collateral is asked for once, for the authority that certified the platform", async () => {
   const pccs = await startPccs(pki);
-  const { usable } = storeAt(pccs, temporaryDirectory());
+  const { usable } = storeAt(pccs, temporaryFolder());
   const [first, second] = await Promise.all([usable(), usable()]);
   expect(second.collateral).toBe(first.collateral);
   expect(pccs.state.asked.filter(isOf("/tcb?"))).toEqual([
@@ -57,7 +57,7 @@ test("collateral is asked for once, for the authority that certified the platfor
 
 test("each model has its own", async () => {
   const pccs = await startPccs(pki);
-  const { usable } = storeAt(pccs, temporaryDirectory());
+  const { usable } = storeAt(pccs, temporaryFolder());
   await usable();
   await usable({ ...model, authority: "processor" });
   expect(pccs.state.asked.filter(isOf("ca=processor"))).toHaveLength(1);
@@ -65,7 +65,7 @@ test("each model has its own", async () => {
 
 test("what is at hand is used at once when it is old, and news are there the next time", async () => {
   const pccs = await startPccs(pki);
-  const { usable, clock } = storeAt(pccs, temporaryDirectory());
+  const { usable, clock } = storeAt(pccs, temporaryFolder());
   const first = await usable();
   pccs.state.faults = ["out-of-date"];
   clock.ms += hourMs;
@@ -76,7 +76,7 @@ test("what is at hand is used at once when it is old, and news are there the nex
 
 test("while the PCCS is away, what is at hand is used to its end, and the grace period longer", async () => {
   const pccs = await startPccs(pki);
-  const { usable, clock, lines } = storeAt(pccs, temporaryDirectory());
+  const { usable, clock, lines } = storeAt(pccs, temporaryFolder());
   const { checked } = await usable();
   pccs.state.faults = ["unavailable"];
 
@@ -106,7 +106,7 @@ test("while the PCCS is away, what is at hand is used to its end, and the grace 
 test("a PCCS that is away is not asked for each quote", async () => {
   const pccs = await startPccs(pki);
   pccs.state.faults = ["unavailable"];
-  const { usable, clock } = storeAt(pccs, temporaryDirectory());
+  const { usable, clock } = storeAt(pccs, temporaryFolder());
   await faultOf(usable());
   const asked = pccs.state.asked.length;
   expect(await faultOf(usable())).toMatchObject({ code: "quote.unverifiable" });
@@ -117,7 +117,7 @@ test("a PCCS that is away is not asked for each quote", async () => {
 });
 
 test("another process finds on disk what was fetched, once it cannot be had", async () => {
-  const directory = temporaryDirectory();
+  const directory = temporaryFolder();
   const pccs = await startPccs(pki);
   const first = await storeAt(pccs, directory).usable();
   pccs.close();
@@ -126,7 +126,7 @@ test("another process finds on disk what was fetched, once it cannot be had", as
 });
 
 test("a disk that was tampered with is no use, and no harm", async () => {
-  const directory = temporaryDirectory();
+  const directory = temporaryFolder();
   const pccs = await startPccs(pki);
   await storeAt(pccs, directory).usable();
   const [file = ""] = readdirSync(directory);
@@ -142,7 +142,7 @@ test("a disk that was tampered with is no use, and no harm", async () => {
 
 test("what another root signed is not taken, as if the PCCS were away", async () => {
   const pccs = await startPccs(pki);
-  const { usable } = storeAt(pccs, temporaryDirectory(), await hierarchy("another"));
+  const { usable } = storeAt(pccs, temporaryFolder(), await hierarchy("another"));
   expect(await faultOf(usable())).toEqual({
     code: "quote.unverifiable",
     reason: expect.stringContaining("not in the configured root"),
@@ -151,7 +151,7 @@ test("what another root signed is not taken, as if the PCCS were away", async ()
 
 test("what was issued before what is at hand is not taken in its place", async () => {
   const pccs = await startPccs(pki);
-  const { usable, clock } = storeAt(pccs, temporaryDirectory());
+  const { usable, clock } = storeAt(pccs, temporaryFolder());
   const first = await usable();
   pccs.state.now = new Date(pccs.state.now.getTime() - 2 * hourMs);
   // The third request comes only after the second answer was examined.
@@ -171,7 +171,7 @@ test("a PCCS that changes the protocol in place of an answer is asked again", as
   const pccs = await startPccs(pki, async (question, honestly) =>
     isLying ? lie : honestly(question),
   );
-  const { clock, usable } = storeAt(pccs, temporaryDirectory());
+  const { clock, usable } = storeAt(pccs, temporaryFolder());
   await expect(usable()).rejects.toThrow("it ended without an HTTP answer");
   isLying = false;
   clock.ms += 60_000;

@@ -1,10 +1,10 @@
 import { createServer } from "node:https";
-import type { AddressInfo } from "node:net";
-import { beforeAll, expect, onTestFinished, test } from "vitest";
+import { beforeAll, expect, test } from "vitest";
 import { fetchCollateral } from "../../../../node/src/tee/collateral/pccs.ts";
 import { createTlsIdentity } from "../../../../node/src/transport/identity.ts";
 import { collateralOf } from "../../../../simulator/src/pccs/collateral.ts";
 import type { Pki } from "../../../../simulator/src/pki/pki.ts";
+import { listenLocally } from "../../../support/servers.ts";
 import { hierarchy, model } from "../development.ts";
 
 let pki: Pki;
@@ -22,12 +22,7 @@ async function startOwnPccs(body?: string) {
     const reply = await answer({ path, query, faults: [], now: new Date() });
     response.writeHead(reply.status, reply.headers).end(body ?? reply.body);
   });
-  onTestFinished(() => {
-    server.closeAllConnections();
-    server.close();
-  });
-  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
-  const url = `https://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const url = `https://127.0.0.1:${await listenLocally(server)}`;
   return { url, certificate: cert, timeoutMs: 60_000 };
 }
 

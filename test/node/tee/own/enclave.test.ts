@@ -1,13 +1,13 @@
-import { mkdtemp, rm } from "node:fs/promises";
 import { createServer } from "node:http";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { hashMessage, hexToBytes, recoverAddress, recoverMessageAddress } from "viem/utils";
-import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import { afterAll, beforeAll, expect, test } from "vitest";
 import { type Enclave, openEnclave } from "../../../../node/src/tee/own/enclave.ts";
 import { personalHash } from "../../../../node/src/tee/own/wallet.ts";
 import { parseQuote } from "../../../../node/src/tee/quote/quote.ts";
+import { temporaryFolder } from "../../../support/folders.ts";
 import { recordingLog } from "../../../support/recorders.ts";
+import { listenLocally } from "../../../support/servers.ts";
 import { type Simulator, startSimulator } from "../../../support/simulator.ts";
 
 let simulator: Simulator;
@@ -71,7 +71,7 @@ test("a quote says what it was asked to say", async () => {
 });
 
 test("a node waits for a guest agent that is away, and says so", async () => {
-  const folder = await mkdtemp(join(tmpdir(), "agent-"));
+  const folder = temporaryFolder();
   const { log, lines } = recordingLog();
   const waited: string[] = [];
   const opening = openEnclave({
@@ -82,7 +82,6 @@ test("a node waits for a guest agent that is away, and says so", async () => {
   const late = await startSimulator({ instances: 1, socketDir: folder });
   const enclave = await opening;
   await late.stop();
-  await rm(folder, { recursive: true });
 
   expect(enclave.instanceId).toBe(late.instanceIds[0]);
   expect(waited[0]).toMatch(/the guest agent did not answer Info: .*dstack.sock does not exist/);
@@ -92,10 +91,7 @@ test("a node waits for a guest agent that is away, and says so", async () => {
 /** What a node says it is waiting for while its guest agent answers like this. */
 async function waitingFor(status: number, body: string): Promise<string> {
   const server = createServer((_, answer) => answer.writeHead(status).end(body));
-  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
-  onTestFinished(() => void server.close());
-  const address = server.address();
-  const port = typeof address === "object" && address !== null ? address.port : 0;
+  const port = await listenLocally(server);
   const stop = new AbortController();
   const waited: string[] = [];
   const opening = openEnclave({

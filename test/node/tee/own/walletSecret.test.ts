@@ -7,9 +7,9 @@ import { guestAgent } from "../../../../node/src/tee/own/agent.ts";
 import { type Enclave, openEnclave } from "../../../../node/src/tee/own/enclave.ts";
 import { walletOf } from "../../../../node/src/tee/own/wallet.ts";
 import { readWalletSecret } from "../../../../node/src/tee/own/walletSecret.ts";
+import { temporaryFolder } from "../../../support/folders.ts";
 import { recordingLog } from "../../../support/recorders.ts";
 import { type Simulator, startSimulator } from "../../../support/simulator.ts";
-import { temporaryDirectory } from "../support.ts";
 
 let simulator: Simulator;
 
@@ -39,7 +39,7 @@ async function takenByTheOther(): Promise<string> {
 }
 
 test("a wallet with a secret is the same after a restart, and another one after the file was lost", async () => {
-  const file = join(temporaryDirectory(), "wallet");
+  const file = join(temporaryFolder(), "wallet");
   const first = await boot(file);
   expect((await boot(file)).wallet.address).toBe(first.wallet.address);
 
@@ -50,20 +50,20 @@ test("a wallet with a secret is the same after a restart, and another one after 
 });
 
 test("who has the app's key, an instance's id and its purpose has not its wallet", async () => {
-  const { wallet } = await boot(join(temporaryDirectory(), "wallet"));
+  const { wallet } = await boot(join(temporaryFolder(), "wallet"));
   expect(await takenByTheOther()).not.toBe(wallet.address);
   // Without a secret, this is enough to get the wallet.
   expect(await takenByTheOther()).toBe((await boot(null)).wallet.address);
 });
 
 test("a wallet with a secret passes the checks that others pass", async () => {
-  const { wallet, keyProof, ...identity } = await boot(join(temporaryDirectory(), "wallet"));
+  const { wallet, keyProof, ...identity } = await boot(join(temporaryFolder(), "wallet"));
   const checks = keyChecks(keyProof, { ...identity, wallet: wallet.address });
   expect(checks.filter(({ ok }) => !ok)).toEqual([]);
 });
 
 test("the secret is for its owner's eyes, and told to no log", () => {
-  const folder = temporaryDirectory();
+  const folder = temporaryFolder();
   const { log, lines } = recordingLog();
   const secret = readWalletSecret(join(folder, "wallet"), log);
   expect(secret).toMatch(/^[0-9a-f]{64}$/);
@@ -79,7 +79,7 @@ test.each([
   ["a second one", `${"0a".repeat(32)}\n`.repeat(2)],
   ["other characters", `${"0A".repeat(32)}\n`],
 ])("a file with %s stops the start and stays as it is", async (_, content) => {
-  const file = join(temporaryDirectory(), "wallet");
+  const file = join(temporaryFolder(), "wallet");
   writeFileSync(file, content);
   await expect(boot(file)).rejects.toThrow(
     "expected 64 lower-case hex digits; bring back the file as it was",
@@ -88,14 +88,14 @@ test.each([
 });
 
 test("a volume that is not mounted is no reason for another wallet", async () => {
-  const folder = join(temporaryDirectory(), "keys");
+  const folder = join(temporaryFolder(), "keys");
   await expect(boot(join(folder, "wallet"))).rejects.toThrow(/^ENOENT/);
   mkdirSync(folder);
   await boot(join(folder, "wallet"));
 });
 
 test("all that begin at once end up with one secret", async () => {
-  const folder = temporaryDirectory();
+  const folder = temporaryFolder();
   const [racers, rounds] = [2, 50];
   const secrets = await Promise.all(
     Array.from({ length: racers }, () => race({ folder, racers, rounds, gate })),

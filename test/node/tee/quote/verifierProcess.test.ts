@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import type { SignatureQuestion } from "../../../../node/src/tee/quote/quoteSignatures.ts";
 import { createVerifierProcess } from "../../../../node/src/tee/quote/verifierProcess.ts";
-import { temporaryDirectory } from "../support.ts";
+import { temporaryFolder } from "../../../support/folders.ts";
 
 const question = { quote: "00", root: "00", atSeconds: 0, collateral: {} } as SignatureQuestion;
 
@@ -19,7 +19,7 @@ function processOf(program?: string, limits: { silenceMsMax?: number; idleMs?: n
 }
 
 function written(program: string): string {
-  const file = join(temporaryDirectory(), "program.mjs");
+  const file = join(temporaryFolder(), "program.mjs");
   writeFileSync(file, program);
   return file;
 }
@@ -76,7 +76,7 @@ test("it ends when nothing is asked, and another answers later", async () => {
 });
 
 test("it ends with the node, whatever it is at", async () => {
-  const file = join(temporaryDirectory(), "pid");
+  const file = join(temporaryFolder(), "pid");
   const { verify, close } = processOf(`import { writeFileSync } from "node:fs";
     process.on("message", () => {
       writeFileSync(${JSON.stringify(file)}, String(process.pid));

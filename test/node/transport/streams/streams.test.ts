@@ -1,12 +1,13 @@
 import { hash, randomBytes } from "node:crypto";
 import { once } from "node:events";
-import type { AddressInfo, Socket } from "node:net";
+import type { Socket } from "node:net";
 import { createServer as createTlsServer } from "node:tls";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import { bootKey } from "../../../../node/src/consensus/state/ids.ts";
 import { createBootIdentity, tlsOptions } from "../../../../node/src/transport/identity.ts";
 import { defaultLimits } from "../../../../node/src/transport/limits.ts";
 import { createDial } from "../../../../node/src/transport/streams/dial.ts";
+import { listenLocally } from "../../../support/servers.ts";
 import { alice, bob, carol, eventually, introduce, startPeer } from "../support.ts";
 import { call, echo, received, type Side, serve, startPair, startSide } from "./support.ts";
 
@@ -204,9 +205,7 @@ test("a boot whose TLS knows no streams, as in the last release, is tried once a
   server.on("connection", () => {
     tries += 1;
   });
-  await once(server.listen(0, "127.0.0.1"), "listening");
-  onTestFinished(() => void server.close());
-  const peerEndpoint = `127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const peerEndpoint = `127.0.0.1:${await listenLocally(server)}`;
   const boot = { member: bob, bootKey: old.bootKey };
   const dial = createDial({
     identity,

@@ -1,11 +1,10 @@
-/** Members with streams, and programs beside them, all on loopback. */
-import { once } from "node:events";
-import { type AddressInfo, connect, createServer, type Socket } from "node:net";
+import { connect, createServer, type Socket } from "node:net";
 import { onTestFinished } from "vitest";
 import type { BootKey, MemberId } from "../../../../node/src/consensus/state/ids.ts";
 import type { Route } from "../../../../node/src/framework/streams.ts";
 import type { Limits } from "../../../../node/src/transport/limits.ts";
 import { createStreams } from "../../../../node/src/transport/streams/streams.ts";
+import { listenLocally } from "../../../support/servers.ts";
 import { alice, bob, introduce, startPeer } from "../support.ts";
 
 /** @returns the port of a server that is closed when the test ends */
@@ -13,9 +12,7 @@ export async function serve(onSocket: (socket: Socket) => void): Promise<number>
   const server = createServer({ allowHalfOpen: true, pauseOnConnect: true }, (socket) => {
     onSocket(socket.on("error", () => undefined));
   });
-  await once(server.listen(0, "127.0.0.1"), "listening");
-  onTestFinished(() => void server.close());
-  return (server.address() as AddressInfo).port;
+  return await listenLocally(server);
 }
 
 export function call(port: number, host = "127.0.0.1"): Socket {

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { tallyOf } from "../../../../scripts/build/ci/tally.ts";
 import { describeSteps, parseSteps, slowestTests } from "../../../../scripts/build/ci/times.ts";
-import { temporaryDir } from "../../lib/program.ts";
+import { temporaryFolder } from "../../../support/folders.ts";
 
 const vitestPassed = `
  Test Files  41 passed (41)
@@ -89,7 +89,7 @@ async function summary(
   output: string,
   steps: readonly string[],
 ): Promise<{ readonly last: string | undefined; readonly code: number | null }> {
-  const folder = await temporaryDir();
+  const folder = temporaryFolder();
   await writeFile(join(folder, "output"), output);
   await writeFile(join(folder, "steps"), steps.map((step) => `${step}\n`).join(""));
   const args = ["scripts/build/ci/summary.ts", folder];

@@ -1,8 +1,4 @@
-/** The load generator for the overload test, against servers that answer late, never, or with refusals. */
-import { once } from "node:events";
-import { createServer, type RequestListener, type Server } from "node:http";
-import type { AddressInfo } from "node:net";
-import { afterEach, expect, test } from "vitest";
+import { expect, test } from "vitest";
 import {
   type Answer,
   createAnswerReader,
@@ -10,23 +6,7 @@ import {
 import { runClosedLoop } from "../../../../scripts/commands/bench/load/closedLoop.ts";
 import { runOpenLoop } from "../../../../scripts/commands/bench/load/openLoop.ts";
 import { runProbe } from "../../../../scripts/commands/bench/load/probe.ts";
-
-const servers: Server[] = [];
-
-afterEach(() => {
-  for (const server of servers.splice(0)) {
-    server.close();
-    server.closeAllConnections();
-  }
-});
-
-async function serve(handle: RequestListener): Promise<string> {
-  const server = createServer(handle);
-  servers.push(server);
-  server.listen(0, "127.0.0.1");
-  await once(server, "listening");
-  return `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
-}
+import { serveHttp } from "../../../support/servers.ts";
 
 const wire =
   'HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n{}HTTP/1.1 503 Busy\r\nretry-after: 3\r\ncontent-length: 21\r\n\r\n{"code":"overloaded"}';
@@ -54,7 +34,7 @@ test("what is no HTTP answer is named", () => {
 const load = { perSecond: 500, seconds: 0.2, connections: 10, depthMax: 1, timeoutMs: 2_000 };
 
 test("an open loop goes on sending while no answer comes, until all connections wait", async () => {
-  const url = await serve(() => undefined);
+  const url = await serveHttp(() => undefined);
   const result = await runOpenLoop({ ...load, urls: [url], depthMax: 3, timeoutMs: 100 });
   // On a busy machine the loop ends a little late.
   expect(result.due).toBeGreaterThanOrEqual(100);
@@ -65,7 +45,7 @@ test("an open loop goes on sending while no answer comes, until all connections 
 test("an open loop tells refusals from other answers", async () => {
   let turn = 0;
   const body = '{"code":"overloaded"}';
-  const url = await serve((_request, response) => {
+  const url = await serveHttp((_request, response) => {
     turn += 1;
     const refuses = turn % 2 === 0;
     const headers = refuses ? { "retry-after": "1" } : {};
@@ -84,7 +64,7 @@ test("an open loop tells refusals from other answers", async () => {
 });
 
 test("requests on connections that end are counted as cut off", async () => {
-  const url = await serve((request) => request.socket.destroy());
+  const url = await serveHttp((request) => request.socket.destroy());
   const result = await runOpenLoop({ ...load, urls: [url] });
   expect(result.cut).toBe(result.due - result.unsent);
   expect(result.cut).toBeGreaterThan(0);
@@ -92,7 +72,7 @@ test("requests on connections that end are counted as cut off", async () => {
 
 test("a closed loop leaves nothing to be answered later", async () => {
   let answered = 0;
-  const url = await serve((_request, response) => {
+  const url = await serveHttp((_request, response) => {
     setImmediate(() => {
       response.writeHead(200, { "content-length": 0 }).end();
       answered += 1;
@@ -111,7 +91,7 @@ test("a closed loop leaves nothing to be answered later", async () => {
 
 test("a probe tells which terms it saw, and how often it was answered", async () => {
   let term = 7;
-  const url = await serve((_request, response) => {
+  const url = await serveHttp((_request, response) => {
     const body = JSON.stringify({ term });
     term = 8;
     response.writeHead(200, { "content-length": Buffer.byteLength(body) }).end(body);

@@ -1,8 +1,6 @@
-/** Measuring the loss of a leader, on fake members that each test controls. */
-import { once } from "node:events";
-import { createServer, type RequestListener, type Server } from "node:http";
-import { type AddressInfo, connect, createServer as createTcpServer, type Socket } from "node:net";
-import { afterEach, expect, onTestFinished, test, vi } from "vitest";
+import type { RequestListener } from "node:http";
+import { connect, createServer as createTcpServer, type Socket } from "node:net";
+import { expect, onTestFinished, test, vi } from "vitest";
 import {
   firstAcknowledgement,
   untilShown,
@@ -15,17 +13,10 @@ import { reportRecovery } from "../../../../scripts/commands/bench/recovery/repo
 import type { Subject } from "../../../../scripts/commands/bench/subject.ts";
 import { ownersAreKnown } from "../../../../scripts/testbed/network/owner.ts";
 import { listen } from "../../../../scripts/testbed/network/peerProxy.ts";
+import { serveHttp } from "../../../support/servers.ts";
 
 const host = "127.0.0.1";
 const patience = { timeout: 5_000 };
-const servers: Server[] = [];
-
-afterEach(() => {
-  for (const server of servers.splice(0)) {
-    server.close();
-    server.closeAllConnections();
-  }
-});
 
 const acknowledges: RequestListener = (_request, response) => void response.end('{"at": 7}');
 const refuses: RequestListener = (_request, response) => void response.writeHead(503).end("{}");
@@ -33,15 +24,7 @@ const hangs: RequestListener = () => undefined;
 
 /** The first member leads. */
 async function subjectOf(...members: readonly RequestListener[]): Promise<Subject> {
-  const urls = await Promise.all(
-    members.map(async (handle) => {
-      const server = createServer(handle);
-      servers.push(server);
-      server.listen(0, host);
-      await once(server, "listening");
-      return `http://${host}:${(server.address() as AddressInfo).port}`;
-    }),
-  );
+  const urls = await Promise.all(members.map(serveHttp));
   const target = (position: number) =>
     ({ url: urls[position] ?? "", method: "POST", body: null }) as const;
   const at = (answer: unknown) => (answer as { readonly at: number }).at;

@@ -1,8 +1,8 @@
 import { createServer } from "node:http";
-import type { AddressInfo } from "node:net";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import { startDeploymentClient } from "../../../../scripts/commands/chaos/clients/deploymentClient.ts";
 import type { SubjectNode, Workloads } from "../../../../scripts/testbed/subject.ts";
+import { listenLocally } from "../../../support/servers.ts";
 
 test("a removal whose answer got lost was taken all the same, once nothing is left", async () => {
   const containers = ["a", "b"];
@@ -17,9 +17,7 @@ test("a removal whose answer got lost was taken all the same, once nothing is le
     else request.socket.destroy();
     containers.length = 0;
   });
-  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
-  onTestFinished(() => void server.close());
-  const { port } = server.address() as AddressInfo;
+  const port = await listenLocally(server);
   const workloads: Partial<Workloads> = {
     name: "hello",
     image: "hello",

@@ -1,7 +1,6 @@
 /** Programs beside a node are the members' own app, and have the same passwords at every member. */
-import { mkdtemp, readFile, rm } from "node:fs/promises";
+import { readFile } from "node:fs/promises";
 import type { AddressInfo } from "node:net";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import type { WorkloadProof } from "../../../../node/src/runtime/attestation.ts";
@@ -12,15 +11,15 @@ import { connectToOwn } from "../../../../scripts/commands/connect/ownNode.ts";
 import { writeSecrets } from "../../../../scripts/commands/connect/secrets.ts";
 import { client } from "../../../node/http/etcd/client.ts";
 import { host, speak, start } from "../../../node/http/wire.ts";
+import { sharedFolder } from "../../../support/folders.ts";
 import { loneStore } from "../../../support/loneStore.ts";
 import { type Simulator, startSimulator } from "../../../support/simulator.ts";
 
 let simulator: Simulator;
-let secretsDir: string;
+const secretsDir = sharedFolder();
 
 beforeAll(async () => {
   simulator = await startSimulator({ instances: 2 });
-  secretsDir = await mkdtemp(join(tmpdir(), "secrets-"));
   const { certificate, privateKey } = await createTlsIdentity(host);
   const clientAuthorities = [certifyClientAuthority()];
   speak({ certificate, privateKey, minVersion: "TLSv1.3", clientAuthorities });
@@ -28,7 +27,6 @@ beforeAll(async () => {
 afterAll(async () => {
   speak(null);
   await simulator.stop();
-  await rm(secretsDir, { recursive: true });
 });
 
 /** `connect --own` beside a node that believes every quote. `put` resolves with "stored", or why not. */

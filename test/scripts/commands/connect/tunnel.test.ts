@@ -1,8 +1,7 @@
 /** Local programs reach only verified enclaves, even after members have restarted. */
 import { once } from "node:events";
-import { mkdtemp, rm, writeFile } from "node:fs/promises";
-import { type AddressInfo, connect, type Server } from "node:net";
-import { tmpdir } from "node:os";
+import { writeFile } from "node:fs/promises";
+import { connect } from "node:net";
 import { join } from "node:path";
 import { createServer, type TLSSocket } from "node:tls";
 import { expect, onTestFinished, test, vi } from "vitest";
@@ -15,10 +14,11 @@ import {
 } from "../../../../scripts/commands/connect/tunnel.ts";
 import { pinOf } from "../../../../scripts/commands/verify/channel.ts";
 import { createAuthority } from "../../../support/authority.ts";
+import { temporaryFolder } from "../../../support/folders.ts";
+import { listenLocally, portOf } from "../../../support/servers.ts";
 
 const host = "127.0.0.1";
 const againMs = 1_000_000;
-const portOf = (server: Server) => (server.address() as AddressInfo).port;
 
 /**
  * Answers with its own name, or that of the client's certificate if there is one, the protocol, and the first bytes
@@ -37,10 +37,11 @@ async function startMember(name: string): Promise<Member & { heard: () => number
     });
   const asking = { requestCert: true, rejectUnauthorized: false };
   const server = createServer({ cert, key, ALPNProtocols: ["h2", "http/1.1"], ...asking }, answer);
-  server.listen(0, host);
-  await once(server, "listening");
-  onTestFinished(() => void server.close());
-  return { endpoint: `https://${host}:${portOf(server)}`, pin: pinOf(tlsKey), heard: () => heard };
+  return {
+    endpoint: `https://${host}:${await listenLocally(server)}`,
+    pin: pinOf(tlsKey),
+    heard: () => heard,
+  };
 }
 
 async function open(
@@ -114,8 +115,7 @@ test("who passes no longer loses its connections; where nobody can tell, all sta
 });
 
 test("members are shown the certificate that the files hold now, until it ends", async () => {
-  const directory = await mkdtemp(join(tmpdir(), "connect-"));
-  onTestFinished(() => rm(directory, { recursive: true }));
+  const directory = temporaryFolder();
   const files = { cert: join(directory, "c.pem"), key: join(directory, "k.pem") };
   const authority = await createAuthority();
   const endsInMs = 3_600_000;

@@ -6,7 +6,7 @@ import { promisify } from "node:util";
 import { expect, test } from "vitest";
 import type { Deployment } from "../../../../scripts/commands/deploy/deployment.ts";
 import { writeFiles } from "../../../../scripts/commands/deploy/files.ts";
-import { temporaryDir } from "../../lib/program.ts";
+import { temporaryFolder } from "../../../support/folders.ts";
 
 const contract = `0x${"c0".repeat(20)}` as const;
 const kms = `0x${"5f".repeat(20)}` as const;
@@ -16,7 +16,7 @@ const text = JSON.stringify({ allowed_envs, docker_compose_file: "services: {}\n
 type Change = Partial<Pick<Deployment, "gateway" | "values">>;
 
 async function written(chainId: number, change: Change = {}, there?: string): Promise<string> {
-  const folder = there ?? (await temporaryDir());
+  const folder = there ?? temporaryFolder();
   const deployment = {
     chainId,
     kms,

@@ -1,8 +1,6 @@
 /** `deploy` and `doctor` before a KMS that reads only final blocks. anvil calls a block final 64 blocks later. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtemp, rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { afterAll, beforeAll, expect, test } from "vitest";
@@ -16,10 +14,11 @@ import { type App, appOf, awaitFinality } from "../../../../scripts/commands/dep
 import { main } from "../../../../scripts/commands/deploy/main.ts";
 import { lookAtFinality } from "../../../../scripts/commands/doctor/finality.ts";
 import { type Anvil, startAnvil } from "../../../support/anvil.ts";
+import { sharedFolder } from "../../../support/folders.ts";
 
 let anvil: Anvil;
 let rpc: Endpoint;
-let folder: string;
+const folder = sharedFolder();
 let app: App;
 /** The options with which `deploy` goes on. */
 let options: readonly string[];
@@ -30,10 +29,7 @@ const finalize = () => anvil.rpc("anvil_mine", [64, 19]);
 const verdict = async (at = rpc) => (await lookAtFinality(at, app))[0];
 
 beforeAll(async () => {
-  [anvil, folder] = await Promise.all([
-    startAnvil({ chainId: 8_453 }),
-    mkdtemp(join(tmpdir(), "deploy-")),
-  ]);
+  anvil = await startAnvil({ chainId: 8_453 });
   rpc = rpcEndpoint(anvil.url, 0, 10_000);
   const places = ["--dir", folder, "--record", join(folder, "none.json")];
   const { text = "" } = await main(["--rehearse", "--rpc", anvil.url, "--members", "1", ...places]);
@@ -43,10 +39,7 @@ beforeAll(async () => {
   app = appOf(deployment, deployment.contract, [hashOf("c1"), hashOf("c2")]);
 });
 
-afterAll(async () => {
-  await anvil?.stop();
-  await rm(folder, { recursive: true, force: true });
-});
+afterAll(() => anvil?.stop());
 
 test("doctor doubts a new contract until it is final, and says how long a change takes", async () => {
   expect(await verdict()).toMatchObject({

@@ -9,10 +9,10 @@ import { main as governanceCommand } from "../../../../scripts/commands/governan
 import { developer } from "../../../../scripts/testbed/chain/deploymentBook.ts";
 import { governanceParts, pace } from "../../../../scripts/testbed/chain/governance.ts";
 import { startAnvil } from "../../../support/anvil.ts";
-import { temporaryDir } from "../../lib/program.ts";
+import { temporaryFolder } from "../../../support/folders.ts";
 
 test("a folder is deployed by one at a time", async () => {
-  const dir = await temporaryDir();
+  const dir = temporaryFolder();
   const lock = lockDirectory(dir);
   const deploy = () => main(["--rpc", "http://127.0.0.1:1", "--dir", dir]);
   await expect(deploy()).rejects.toThrow(`${dir} is in use by process ${process.pid}`);
@@ -21,14 +21,14 @@ test("a folder is deployed by one at a time", async () => {
 });
 
 test("a deployment that came to nothing leaves no folder behind", async () => {
-  const parent = await temporaryDir();
+  const parent = temporaryFolder();
   const deploy = main(["--rpc", "http://127.0.0.1:1", "--dir", join(parent, "new", "one")]);
   await expect(deploy).rejects.toThrow(/ECONNREFUSED/);
   expect(await readdir(parent)).toEqual([]);
 });
 
 test("a rehearsal on one's own chain leaves it there, and says how its votes come to own it", async () => {
-  const dir = await temporaryDir();
+  const dir = temporaryFolder();
   const anvil = await startAnvil();
   onTestFinished(() => anvil.stop());
   const chain = ["--rpc", anvil.url];

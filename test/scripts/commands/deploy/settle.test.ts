@@ -10,8 +10,8 @@ import {
 import { recordMadeUp } from "../../../../scripts/commands/deploy/rehearse.ts";
 import { resolveOptions } from "../../../../scripts/commands/deploy/resolveOptions.ts";
 import { type Anvil, startAnvil } from "../../../support/anvil.ts";
+import { temporaryFolder } from "../../../support/folders.ts";
 import { deployKms, type Kms } from "../../../support/kms.ts";
-import { temporaryDir } from "../../lib/program.ts";
 
 const walletOf = (digits: string): Address => `0x${digits.repeat(20)}`;
 const [payer, multisig] = [walletOf("a1"), walletOf("0f")];
@@ -35,7 +35,7 @@ const first = () => ["--kms", kms.address, ...decisions, `RPC_URLS=${anvil.url}`
 
 /** A folder from a run that was interrupted before it sent anything. */
 async function begun(...args: readonly string[]): Promise<[dir: string, deployment: Deployment]> {
-  const dir = await temporaryDir();
+  const dir = temporaryFolder();
   const { deployment } = await settled(dir, payer, ...first(), ...args);
   await writeDeployment(dir, deployment);
   return [dir, deployment];
@@ -47,7 +47,7 @@ test("the owner that was named once stays, and the address with it, whoever pays
   expect(again).toMatchObject({ isDeployed: false, deployment: { contract } });
   expect(again.deployment.creation?.owner).toBe(multisig);
   expect((await begun())[1].creation?.owner).toBe(payer);
-  await expect(settled(await temporaryDir(), null, ...first())).rejects.toThrow(/expected --owner/);
+  await expect(settled(temporaryFolder(), null, ...first())).rejects.toThrow(/expected --owner/);
 });
 
 test("two folders of one account never mean one contract", async () => {

@@ -11,7 +11,7 @@ import type { Step } from "../../../../scripts/commands/deploy/plan.ts";
 import { openSigner, type SignerOptions } from "../../../../scripts/commands/deploy/signer.ts";
 import { importKeystore } from "../../../cluster/deployment/operator.ts";
 import { type Anvil, startAnvil } from "../../../support/anvil.ts";
-import { temporaryDir } from "../../lib/program.ts";
+import { temporaryFolder } from "../../../support/folders.ts";
 
 const gwei = 10n ** 9n;
 const wallet: Address = `0x${"a1".repeat(20)}`;
@@ -62,7 +62,7 @@ test("no more is bid than was shown", async () => {
 });
 
 test("a keystore signs each transaction as it was planned, and one after the other", async () => {
-  const { options } = await importKeystore(await temporaryDir());
+  const { options } = await importKeystore(temporaryFolder());
   const [, keystore = "", , passwordFile = ""] = options;
   const { send } = await signerAt(10n * gwei, { keystore, passwordFile });
   expect([await send(), await send()]).toEqual(["sent", "sent"]);
@@ -84,7 +84,7 @@ test.each<Partial<SignerOptions>>([
 });
 
 test("without a terminal to ask for a password, the option for it is named", async () => {
-  const { options } = await importKeystore(await temporaryDir());
+  const { options } = await importKeystore(temporaryFolder());
   const [option = "", path = ""] = options;
   const args = ["scripts/main.ts", "deploy", "--rpc", anvil.url, option, path];
   // In its own session it has no terminal, whoever runs the test.
@@ -96,14 +96,14 @@ test("without a terminal to ask for a password, the option for it is named", asy
 });
 
 test("a password file with a byte-order mark is named as the fault", async () => {
-  const { options } = await importKeystore(await temporaryDir());
+  const { options } = await importKeystore(temporaryFolder());
   const [, keystore = "", , passwordFile = ""] = options;
   await writeFile(passwordFile, "\ufeffsecret", "utf16le");
   await expect(signerAt(gwei, { keystore, passwordFile })).rejects.toThrow("byte-order mark");
 });
 
 test("a keystore signs typed data as the chain does for the same account", async () => {
-  const { options } = await importKeystore(await temporaryDir());
+  const { options } = await importKeystore(temporaryFolder());
   const [, keystore = "", , passwordFile = ""] = options;
   const governor = { chainId: 31_337, governor: wallet };
   const vote = { proposal: `${2n ** 256n - 1n}`, side: "for", voter: account, nonce: "0" } as const;

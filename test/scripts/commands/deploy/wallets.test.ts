@@ -1,13 +1,13 @@
 /** Which wallets `deploy` considers to be members. An error here would remove a running one. */
 
-import { once } from "node:events";
 import { writeFile } from "node:fs/promises";
 import { createServer, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { beforeEach, expect, test } from "vitest";
 import { findWallets } from "../../../../scripts/commands/deploy/wallets.ts";
-import { temporaryDir } from "../../lib/program.ts";
+import { temporaryFolder } from "../../../support/folders.ts";
+import { listenLocally } from "../../../support/servers.ts";
 
 const walletOf = (digits: string) => `0x${digits.repeat(20)}` as const;
 const instance = "1d".repeat(20);
@@ -15,13 +15,9 @@ let server: Server;
 let status: unknown;
 
 beforeEach(async () => {
-  server = createServer((_, response) => response.end(JSON.stringify(status))).listen(
-    0,
-    "127.0.0.1",
-  );
-  await once(server, "listening");
+  server = createServer((_, response) => response.end(JSON.stringify(status)));
+  await listenLocally(server);
 });
-afterEach(() => server.close());
 
 async function find(
   known: `0x${string}` | null,
@@ -50,7 +46,7 @@ async function find(
 }
 
 async function folderOfTwo(): Promise<string> {
-  const folder = await temporaryDir();
+  const folder = temporaryFolder();
   const { port } = server.address() as AddressInfo;
   await writeFile(join(folder, "node1.env"), `ENDPOINT=http://127.0.0.1:${port}\nRPC_KEYS=\n`);
   await writeFile(
@@ -73,7 +69,7 @@ test("a node that is reached tells its wallet; one behind a gateway waits for it
 });
 
 test("an instance id that leads nowhere yet says what its member's file lacks", async () => {
-  const folder = await temporaryDir();
+  const folder = temporaryFolder();
   await writeFile(join(folder, "node1.env"), "ENDPOINT=https://{instanceId}.{gatewayDomain}\n");
   const { unknown } = await find(null, { node1: instance }, folder);
   expect(Object.values(unknown)).toContainEqual(

@@ -1,13 +1,11 @@
-/** One address forwards to replicas that start, end and move. */
-import { once } from "node:events";
-import { type AddressInfo, connect, createServer, type Server } from "node:net";
+import { connect, createServer } from "node:net";
 import { text } from "node:stream/consumers";
 import { expect, onTestFinished, test } from "vitest";
 import { forward, openFront } from "../../../../scripts/commands/deployment/forward.ts";
 import type { Cluster } from "../../../../scripts/commands/deployment/open.ts";
+import { listenLocally, portOf } from "../../../support/servers.ts";
 
 const host = "127.0.0.1";
-const portOf = (server: Server) => (server.address() as AddressInfo).port;
 const gone = `http://${host}:1`;
 
 /** Answers once the client has sent everything. @returns the replica's URL */
@@ -15,9 +13,7 @@ async function startReplica(name: string): Promise<string> {
   const server = createServer({ allowHalfOpen: true }, async (client) => {
     client.end(`${name} heard ${await text(client)}`);
   });
-  await once(server.listen(0, host), "listening");
-  onTestFinished(() => void server.close());
-  return `http://${host}:${portOf(server)}`;
+  return `http://${host}:${await listenLocally(server)}`;
 }
 
 /** @returns a function that sends a text through the front and returns the answer; "" if there is none */

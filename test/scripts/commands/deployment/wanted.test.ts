@@ -1,11 +1,11 @@
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Command } from "commander";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { isOfImage, parseDeployOptions } from "../../../../scripts/commands/deploy/cli.ts";
 import { parseImageOptions } from "../../../../scripts/commands/deployment/cli.ts";
 import { type Wanted, wantedOf, withSpec } from "../../../../scripts/commands/deployment/wanted.ts";
+import { temporaryFolder } from "../../../support/folders.ts";
 
 function wanted(...args: readonly string[]) {
   const { image, ...given } = parseImageOptions(args);
@@ -41,8 +41,7 @@ test("a front names the members' port first", async () => {
 });
 
 test("a front is for one service of a Compose project", async () => {
-  const folder = mkdtempSync(join(tmpdir(), "wanted-"));
-  onTestFinished(() => rmSync(folder, { recursive: true }));
+  const folder = temporaryFolder();
   const file = join(folder, "project.json");
   writeFileSync(
     file,
@@ -54,8 +53,7 @@ test("a front is for one service of a Compose project", async () => {
 });
 
 test("a file has the whole of it, and what is said beside it wins", async () => {
-  const folder = mkdtempSync(join(tmpdir(), "spec-"));
-  onTestFinished(() => rmSync(folder, { recursive: true }));
+  const folder = temporaryFolder();
   const file = join(folder, "web.json");
   const resources = { cpu: 2, memoryMb: 512 };
   writeFileSync(file, JSON.stringify({ name: "web", image: "web:1", resources, replicas: 2 }));

@@ -5,17 +5,17 @@ import { lookAtProcesses } from "../../../../scripts/commands/doctor/local.ts";
 import { lookAtEngine } from "../../../../scripts/commands/doctor/machine.ts";
 import { main } from "../../../../scripts/commands/doctor/main.ts";
 import { identityOf } from "../../../../scripts/lib/identity.ts";
-import { temporaryDir } from "../../lib/program.ts";
+import { temporaryFolder } from "../../../support/folders.ts";
 
 test("a folder without a cluster is ill, with the command that starts one", async () => {
-  expect(await main(["--data-dir", await temporaryDir()])).toMatchObject({
+  expect(await main(["--data-dir", temporaryFolder()])).toMatchObject({
     exitCode: 1,
     text: expect.stringMatching(/^ill +local cluster +there is no cluster in .*start/),
   });
 });
 
 test("a deployment that is named is never replaced by the local cluster", async () => {
-  const folder = await temporaryDir();
+  const folder = temporaryFolder();
   await expect(main(["--dir", folder])).rejects.toThrow(`there is no deployment in ${folder}`);
   await expect(main(["--dir", folder, "--data-dir", folder])).rejects.toThrow("expected one of");
 });
@@ -31,7 +31,7 @@ test("processes that the record has forgotten are named as ended", () => {
 });
 
 test("a socket without an engine is ill, by its path", async () => {
-  const socket = join(await temporaryDir(), "docker.sock");
+  const socket = join(temporaryFolder(), "docker.sock");
   expect(await lookAtEngine(socket)).toMatchObject([
     { check: "container engine", result: "ill", found: expect.stringContaining(socket) },
   ]);

@@ -1,24 +1,18 @@
-/** The doctor's findings about a member that does not serve. */
-import { once } from "node:events";
-import { createServer } from "node:http";
-import type { AddressInfo } from "node:net";
 import { expect, test } from "vitest";
 import { memberName } from "../../../../scripts/commands/deploy/deployment.ts";
 import { lookAtClients } from "../../../../scripts/commands/doctor/members.ts";
+import { serveHttp } from "../../../support/servers.ts";
 
 test("a member that answers 503 tells the whole reason, each once", async () => {
   const waitingFor = `the contract to list the wallet 0x${"a1".repeat(20)}`;
   const detail = `the node is starting: it waits for ${waitingFor}`;
   const attestation = `others refuse it: device: expected one that the contract allows`;
-  const server = createServer(({ url }, response) => {
+  const endpoint = await serveHttp(({ url }, response) => {
     response.statusCode = url === "/health" ? 503 : 200;
     const problem = { type: "about:blank", title: "node.unhealthy", status: 503, detail };
     response.end(JSON.stringify(url === "/health" ? problem : { waitingFor, attestation }));
-  }).listen(0, "127.0.0.1");
-  await once(server, "listening");
-  const endpoint = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  });
   const looked = await lookAtClients({ name: "node3 (slot 1)", member: { endpoint } }, 2_000);
-  server.close();
   expect(looked).toMatchObject({
     check: "node3 (slot 1): clients",
     result: "ill",

@@ -1,7 +1,7 @@
 /** A cluster that `npm start` runs, and `dstack-cluster fault` against it. */
 import { join } from "node:path";
 import { expect, onTestFinished } from "vitest";
-import { temporaryDir } from "../../lib/program.ts";
+import { temporaryFolder } from "../../../support/folders.ts";
 import { runScript, startArgs } from "../start/command.ts";
 
 export type Struck = {
@@ -12,7 +12,7 @@ export type Struck = {
 
 /** Starts a cluster. It is stopped when the test ends. */
 export async function startedPlace(basePort: number, ...more: readonly string[]) {
-  const place = { dataDir: join(await temporaryDir(), "data"), basePort };
+  const place = { dataDir: join(temporaryFolder(), "data"), basePort };
   const at = ["--data-dir", place.dataDir];
   onTestFinished(async () => {
     await runScript("stop", at);

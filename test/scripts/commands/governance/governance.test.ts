@@ -18,8 +18,8 @@ import {
 } from "../../../../scripts/testbed/chain/governance.ts";
 import { openOutbox } from "../../../../scripts/testbed/chain/outbox.ts";
 import { type Anvil, startAnvil } from "../../../support/anvil.ts";
+import { temporaryFolder } from "../../../support/folders.ts";
 import { deployMembership } from "../../../support/membership.ts";
-import { temporaryDir } from "../../lib/program.ts";
 
 const ether = 10n ** 18n;
 const days = 86_400;
@@ -161,7 +161,7 @@ test("a ballot is signed by who has the votes, and brought by anybody", async ()
   await expect(actAs(other, "vote", id, "for", "--sign")).rejects.toThrow("had no stake when");
   const before = await anvil.rpc("eth_getTransactionCount", [developer, "latest"]);
   const signed = await act("vote", id, "for", "--sign");
-  const file = join(await temporaryDir(), "ballot.json");
+  const file = join(temporaryFolder(), "ballot.json");
   await writeFile(file, signed.text ?? "");
   expect((await look("show", id)).document).toMatchObject({ votes: { for: 0n } });
   expect(await actAs(other, "cast", file)).toMatchObject({ exitCode: 0 });
@@ -171,7 +171,7 @@ test("a ballot is signed by who has the votes, and brought by anybody", async ()
 });
 
 test("a ballot that cannot count is told as such, with what is wrong with it", async () => {
-  const file = join(await temporaryDir(), "ballot.json");
+  const file = join(temporaryFolder(), "ballot.json");
   const propose = async (what: string) => ((await act("propose", what)).document as Proposed).id;
   const [one, two] = [await propose("REPUTATION_FIRST=401"), await propose("REPUTATION_FIRST=402")];
   await pass(pace.votingDelay + 1);

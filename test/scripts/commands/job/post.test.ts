@@ -2,14 +2,14 @@ import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { type Parts, post, type Wanted } from "../../../../scripts/commands/job/post.ts";
-import { temporaryDir } from "../../lib/program.ts";
+import { temporaryFolder } from "../../../support/folders.ts";
 
 const module = "scripts/commands/demo/words.wasm";
 /** Never used: the command needs no cluster and no chain here. */
 const parts = {} as Parts;
 
 test("nothing is paid for a job whose files can't be used", async () => {
-  const folder = await temporaryDir();
+  const folder = temporaryFolder();
   const text = join(folder, "words.wat");
   await writeFile(text, "(module)");
   const tryPost = (its: Partial<Wanted>) =>

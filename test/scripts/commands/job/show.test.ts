@@ -9,7 +9,7 @@ import { cidOf } from "../../../../node/src/services/content/cid.ts";
 import { look, type Shown, textOf } from "../../../../scripts/commands/job/show.ts";
 import { contentOf } from "../../../../scripts/commands/work/content.ts";
 import type { Market } from "../../../../scripts/commands/work/market.ts";
-import { temporaryDir } from "../../lib/program.ts";
+import { temporaryFolder } from "../../../support/folders.ts";
 
 const book = `0x${"b0".repeat(20)}`;
 const shown: Shown = {
@@ -93,7 +93,7 @@ test("of a dispute the reason is shown, and of one that is over where the money 
 });
 
 test("the files of a result are what their CIDs say, or are not written", async () => {
-  const dir = join(await temporaryDir(), "result");
+  const dir = join(temporaryFolder(), "result");
   const cid = await cidOf(own);
   const job = { ...shown, result: [cid] };
   const forged = marketWith(job, null, new TextEncoder().encode("8"));
@@ -111,7 +111,7 @@ async function written(name: string, dir: string, byCid = false) {
 
 test("they get their names beside their CIDs, unless that would hide a file or leave the folder", async () => {
   const cid = await cidOf(own);
-  const dir = await temporaryDir();
+  const dir = temporaryFolder();
   for (const _ of ["first", "again"]) {
     const { text, files } = await written("a/b", dir);
     expect(files).toEqual(["a", "a/b", cid]);
@@ -119,15 +119,15 @@ test("they get their names beside their CIDs, unless that would hide a file or l
   }
   expect(await readFile(join(dir, "a/b"), "utf8")).toBe("7");
   for (const name of ["../a", ".git/config"]) {
-    expect((await written(name, await temporaryDir())).files).toEqual([cid]);
+    expect((await written(name, temporaryFolder())).files).toEqual([cid]);
   }
-  expect((await written("a", await temporaryDir(), true)).files).toEqual([cid]);
+  expect((await written("a", temporaryFolder(), true)).files).toEqual([cid]);
 });
 
 test.for(["creator.key", "creator.key/a", "link/a", "dangling", "é".repeat(200)])(
   "a name that cannot be written (%#) harms nothing, and its file is there by CID",
   async (name) => {
-    const [dir, outside] = [await temporaryDir(), await temporaryDir()];
+    const [dir, outside] = [temporaryFolder(), temporaryFolder()];
     await writeFile(join(dir, "creator.key"), "mine");
     await symlink(outside, join(dir, "link"));
     await symlink(join(outside, "new"), join(dir, "dangling"));

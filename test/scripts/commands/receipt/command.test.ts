@@ -1,29 +1,26 @@
 /** `dstack-cluster receipt` as a person runs it, offline. */
-import { mkdir, mkdtemp, rm, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { mkdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { beforeAll, expect, test } from "vitest";
 import { counterKey } from "../../../../node/src/commands/counter.ts";
 import { layoutOf } from "../../../../scripts/testbed/cluster/layout.ts";
 import type { ClusterRecord } from "../../../../scripts/testbed/cluster/record.ts";
+import { sharedFolder } from "../../../support/folders.ts";
 import { runCommand } from "../../run.ts";
 import { proofOf, receiptOf, roster } from "./samples.ts";
 
-let directory: string;
+const directory = sharedFolder();
 let receiptFile: string;
 let rosterFile: string;
 let firstRosterFile: string;
 
 beforeAll(async () => {
-  directory = await mkdtemp(join(tmpdir(), "receipt-"));
   receiptFile = await write("receipt.json", await receiptOf(7));
   rosterFile = await write("roster.json", roster);
   const { chainId, contract, block, mandate: term, members } = roster;
   const first = { format: 1, chainId, contract, block, term, coldTerm: 0, members };
   firstRosterFile = await write("first.json", first);
 });
-
-afterAll(async () => rm(directory, { recursive: true, force: true }));
 
 async function write(name: string, value: unknown): Promise<string> {
   const path = join(directory, name);

@@ -1,22 +1,21 @@
 /** `dstack-cluster app-compose` as a person runs it. */
 import { createHash } from "node:crypto";
-import { mkdir, mkdtemp, readFile, rm, stat, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { mkdir, readFile, rm, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { beforeAll, expect, test } from "vitest";
 import { templateOf } from "../../../../scripts/commands/release/appCompose.ts";
 import { composeHashOf } from "../../../../scripts/commands/release/composeHash.ts";
+import { sharedFolder } from "../../../support/folders.ts";
 import { runCommand } from "../../run.ts";
 import { digest, releaseOf } from "./samples.ts";
 
 const RPC_URLS = "RPC_URLS=https://eth.example/v2/{key},https://other.example";
 const CONTRACT_ADDRESS = `CONTRACT_ADDRESS=0x${"5f".repeat(20)}`;
 const release = ["--release", "1.0.0"];
-let folder: string;
+const folder = sharedFolder();
 let written: string;
 
 beforeAll(async () => {
-  folder = await mkdtemp(join(tmpdir(), "app-compose-"));
   written = join(folder, "app-compose.json");
   const composeFile = await readFile("compose/dstack.yaml", "utf8");
   const template = Buffer.from(templateOf(composeFile, `x/y@${digest}`));
@@ -26,7 +25,6 @@ beforeAll(async () => {
   const changed = { ...recorded, version: "1.1.0", templateHash: "00".repeat(32) };
   await writeFile(join(folder, "releases.json"), JSON.stringify([recorded, changed]));
 });
-afterAll(async () => rm(folder, { recursive: true, force: true }));
 
 function run(...args: readonly string[]) {
   const places = ["--record", join(folder, "releases.json"), "--output", written];

@@ -1,10 +1,10 @@
 /** `dstack-cluster compose-hash` as a person runs it, against a real chain and the real contract. */
 import { createHash } from "node:crypto";
-import { mkdtemp, rm, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { type Anvil, startAnvil } from "../../../support/anvil.ts";
+import { sharedFolder } from "../../../support/folders.ts";
 import { deployMembership } from "../../../support/membership.ts";
 import { runCommand } from "../../run.ts";
 
@@ -13,14 +13,13 @@ const content = JSON.stringify({ name: "a", docker_compose_file: pinned });
 const hash = createHash("sha256").update(content).digest("hex");
 const nobody = `0x${"11".repeat(20)}`;
 
-let directory: string;
+const directory = sharedFolder();
 let file: string;
 let openFile: string;
 let anvil: Anvil;
 let contract: string;
 
 beforeAll(async () => {
-  directory = await mkdtemp(join(tmpdir(), "compose-hash-"));
   file = await write("app-compose.json", content);
   openFile = await write("open.json", content.replace("@sha256:", ":"));
   anvil = await startAnvil();
@@ -32,10 +31,7 @@ beforeAll(async () => {
   contract = deployed.contract;
 });
 
-afterAll(async () => {
-  await anvil?.stop();
-  await rm(directory, { recursive: true, force: true });
-});
+afterAll(() => anvil?.stop());
 
 async function write(name: string, bytes: string): Promise<string> {
   const path = join(directory, name);

@@ -1,8 +1,7 @@
 /** Further services go into the measured compose file, and nothing that a host could choose goes with them. */
-import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { beforeAll, expect, test } from "vitest";
 import { parse } from "yaml";
 import { leftToHost } from "../../../../node/src/config/leftToHost.ts";
 import { chooseDeployment } from "../../../../scripts/commands/deploy/chooseDeployment.ts";
@@ -19,6 +18,7 @@ import { openEndsOf } from "../../../../scripts/commands/release/composeHash.ts"
 import { readFurtherServices } from "../../../../scripts/commands/release/furtherServices.ts";
 import { appComposeOfRelease } from "../../../../scripts/commands/release/machine.ts";
 import { readReleases, writeReleases } from "../../../../scripts/commands/release/records.ts";
+import { sharedFolder } from "../../../support/folders.ts";
 import { digest } from "./samples.ts";
 
 const image = `x/database@${digest}`;
@@ -26,14 +26,12 @@ const contract = `0x${"5f".repeat(20)}` as const;
 const values = { RPC_URLS: "https://a.example", CONTRACT_ADDRESS: contract };
 const member = await readFile("compose/postgres/member.yaml", "utf8");
 const postgres = member.replace("dstack-cluster:local-postgres", image);
-let folder: string;
+const folder = sharedFolder();
 let record: string;
 
 beforeAll(async () => {
-  folder = await mkdtemp(join(tmpdir(), "machine-"));
   record = await recordMadeUp(folder, "1.0.0");
 });
-afterAll(() => rm(folder, { recursive: true }));
 
 async function fileOf(text: string): Promise<string> {
   const file = join(folder, "further.yaml");

@@ -1,12 +1,12 @@
 /** Releases of a small repository, with an image that has already been pushed. */
 import { execFile } from "node:child_process";
 import { createHash } from "node:crypto";
-import { mkdir, mkdtemp, readFile, rm, stat, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { mkdir, readFile, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { beforeEach, expect, test } from "vitest";
 import { makeRelease } from "../../../../scripts/commands/release/make.ts";
+import { temporaryFolder } from "../../../support/folders.ts";
 import { digest } from "./samples.ts";
 
 const execute = promisify(execFile);
@@ -16,7 +16,7 @@ let record: string;
 let notes: string[];
 
 beforeEach(async () => {
-  repository = await mkdtemp(join(tmpdir(), "release-"));
+  repository = temporaryFolder();
   record = join(repository, "compose/releases.json");
   notes = [];
   await mkdir(join(repository, "compose"));
@@ -26,8 +26,6 @@ beforeEach(async () => {
   await git("init", "--quiet");
   await commit();
 });
-
-afterEach(async () => rm(repository, { recursive: true, force: true }));
 
 async function write(path: string, text: string): Promise<void> {
   await writeFile(join(repository, path), text);

@@ -1,10 +1,10 @@
 import { createHash } from "node:crypto";
-import { mkdir, mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { mkdir, readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { gzipSync } from "node:zlib";
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { beforeEach, expect, test } from "vitest";
 import { writeLayout } from "../../../../scripts/commands/release/oci.ts";
+import { temporaryFolder } from "../../../support/folders.ts";
 
 const layers = [Buffer.from("first layer"), Buffer.alloc(100_000, 7)];
 const sha256 = (bytes: Uint8Array) => `sha256:${createHash("sha256").update(bytes).digest("hex")}`;
@@ -13,11 +13,9 @@ const config = Buffer.from(
 );
 let folder: string;
 
-beforeEach(async () => {
-  folder = await mkdtemp(join(tmpdir(), "oci-"));
+beforeEach(() => {
+  folder = temporaryFolder();
 });
-
-afterEach(async () => rm(folder, { recursive: true, force: true }));
 
 /** An unpacked image in the format of `docker save`. */
 async function save(name: string, blobs: readonly Uint8Array[]): Promise<string> {

@@ -1,22 +1,16 @@
-import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { expect, test } from "vitest";
 import {
   readReleases,
   requireRelease,
   withRelease,
   writeReleases,
 } from "../../../../scripts/commands/release/records.ts";
+import { sharedFolder } from "../../../support/folders.ts";
 import { releaseOf } from "./samples.ts";
 
-let folder: string;
-
-beforeAll(async () => {
-  folder = await mkdtemp(join(tmpdir(), "releases-"));
-});
-
-afterAll(async () => rm(folder, { recursive: true, force: true }));
+const folder = sharedFolder();
 
 test("releases are added in order, and read back as they were written", async () => {
   const file = join(folder, "releases.json");

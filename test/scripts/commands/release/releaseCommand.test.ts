@@ -1,27 +1,24 @@
 /**
  * `dstack-cluster release` as a person runs it, except for the parts that need a container engine, and its output.
  */
-import { mkdtemp, rm, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { beforeAll, expect, test } from "vitest";
 import { parseReleaseOptions } from "../../../../scripts/commands/release/releaseCli.ts";
 import { checkText, releaseText } from "../../../../scripts/commands/release/releaseMain.ts";
+import { sharedFolder } from "../../../support/folders.ts";
 import { runCommand } from "../../run.ts";
 import { digest, releaseOf } from "./samples.ts";
 
 const version = ["--version", "1.0.0"];
 const image = ["--image", `x/y@${digest}`];
-let folder: string;
+const folder = sharedFolder();
 let record: string;
 
 beforeAll(async () => {
-  folder = await mkdtemp(join(tmpdir(), "release-"));
   record = join(folder, "releases.json");
   await writeFile(record, JSON.stringify([releaseOf("1.0.0")]));
 });
-
-afterAll(async () => rm(folder, { recursive: true, force: true }));
 
 const run = (args: readonly string[]) => runCommand(["release", ...args]);
 

@@ -1,20 +1,18 @@
 import { execFile } from "node:child_process";
-import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { mkdir, readdir, readFile, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { promisify } from "node:util";
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { beforeEach, expect, test } from "vitest";
 import { stripModule } from "../../../../scripts/commands/release/strip.ts";
+import { temporaryFolder } from "../../../support/folders.ts";
 
 const execute = promisify(execFile);
 const strip = join(import.meta.dirname, "../../../../scripts/commands/release/strip.ts");
 let root: string;
 
-beforeEach(async () => {
-  root = await mkdtemp(join(tmpdir(), "strip-"));
+beforeEach(() => {
+  root = temporaryFolder();
 });
-
-afterEach(async () => rm(root, { recursive: true, force: true }));
 
 async function write(path: string, text: string): Promise<void> {
   await mkdir(join(root, dirname(path)), { recursive: true });

@@ -1,24 +1,22 @@
 /** Reads data directories that releases wrote, as they are left when a cluster is gone. */
 import { cp, mkdtemp, readFile, rm, truncate, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { beforeAll, expect, test } from "vitest";
 import { lockDirectory } from "../../../../node/src/storage/lock.ts";
 import { readSaved, writeSaved } from "../../../../scripts/commands/store/file.ts";
 import { stepsOf } from "../../../../scripts/commands/store/formerCounter.ts";
 import { main } from "../../../../scripts/commands/store/main.ts";
 import { host, start } from "../../../node/http/wire.ts";
+import { sharedFolder } from "../../../support/folders.ts";
 import { loneStore } from "../../../support/loneStore.ts";
 
-let directory: string;
+const directory = sharedFolder();
 const released = join(import.meta.dirname, "../../../node/released");
 beforeAll(async () => {
-  directory = await mkdtemp(join(tmpdir(), "disks-"));
   for (const commit of ["d805584", "67f95bd6", "2ec4a629", "3037c38c"]) {
     await cp(join(released, commit), join(directory, commit, "node1"), { recursive: true });
   }
 });
-afterAll(async () => rm(directory, { recursive: true, force: true }));
 
 const base64 = (text: string) => Buffer.from(text).toString("base64");
 

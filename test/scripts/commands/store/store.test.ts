@@ -1,17 +1,13 @@
 /** Exports keys from one store to a file, and imports them into another. */
-import { mkdtemp, readFile, rm, stat, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { readFile, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { expect, test } from "vitest";
 import { main } from "../../../../scripts/commands/store/main.ts";
 import { host, start } from "../../../node/http/wire.ts";
+import { sharedFolder } from "../../../support/folders.ts";
 import { loneStore } from "../../../support/loneStore.ts";
 
-let directory: string;
-beforeAll(async () => {
-  directory = await mkdtemp(join(tmpdir(), "store-"));
-});
-afterAll(async () => rm(directory, { recursive: true, force: true }));
+const directory = sharedFolder();
 
 const base64 = (text: string) => Buffer.from(text, "latin1").toString("base64");
 

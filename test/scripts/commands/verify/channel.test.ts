@@ -2,13 +2,13 @@
 import type { RequestListener } from "node:http";
 import { createServer as createPlain } from "node:http";
 import { createServer } from "node:https";
-import type { AddressInfo } from "node:net";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import { z } from "zod";
 import { noTlsKey } from "../../../../node/src/runtime/attestation.ts";
 import { createTlsIdentity, type TlsIdentity } from "../../../../node/src/transport/identity.ts";
 import { channelFinding, pinOf } from "../../../../scripts/commands/verify/channel.ts";
 import { lineTo } from "../../../../scripts/commands/verify/node.ts";
+import { listenLocally } from "../../../support/servers.ts";
 
 const [enclave, between] = [await createTlsIdentity("127.0.0.1"), await createTlsIdentity("b")];
 const answer: RequestListener = (_, response) => void response.end("{}");
@@ -20,9 +20,7 @@ async function serve(identity: TlsIdentity | null, listener = answer): Promise<s
     identity === null
       ? createPlain(listener)
       : createServer({ cert: identity.certificate, key }, listener);
-  onTestFinished(() => void server.close());
-  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
-  const { port } = server.address() as AddressInfo;
+  const port = await listenLocally(server);
   return `${identity === null ? "http" : "https"}://127.0.0.1:${port}`;
 }
 

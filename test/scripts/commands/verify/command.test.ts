@@ -1,25 +1,24 @@
 /** `dstack-cluster verify` without a cluster. */
 import { spawn } from "node:child_process";
-import { mkdtemp, rm, writeFile } from "node:fs/promises";
+import { writeFile } from "node:fs/promises";
 import { createServer, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { afterAll, beforeAll, expect, test } from "vitest";
+import { sharedFolder } from "../../../support/folders.ts";
 import { freePort } from "../../../support/processes.ts";
 import { run } from "./run.ts";
 
 const contract = `0x${"5f".repeat(20)}`;
 const nowhere = "http://127.0.0.1:1";
-let directory: string;
+const directory = sharedFolder();
 let chain: Server;
 let rpc: string;
 /** The chain's answers, by method. */
 let answers: Readonly<Record<string, unknown>> = {};
 
 beforeAll(async () => {
-  directory = await mkdtemp(join(tmpdir(), "verify-"));
   await writeFile(join(directory, "text"), "no certificate");
   chain = createServer(async (request, response) => {
     const { method } = JSON.parse(await text(request)) as { method: string };
@@ -28,10 +27,7 @@ beforeAll(async () => {
   await new Promise<void>((resolve) => chain.listen(0, "127.0.0.1", resolve));
   rpc = `http://127.0.0.1:${(chain.address() as AddressInfo).port}`;
 });
-afterAll(async () => {
-  chain.close();
-  await rm(directory, { recursive: true, force: true });
-});
+afterAll(() => void chain.close());
 
 test.each<readonly [args: () => readonly string[], complaint: RegExp]>([
   [() => ["ftp://x"], /expected a node's http URL or a contract's address .*, got ftp:\/\/x/],

@@ -1,27 +1,16 @@
-import { createServer, type RequestListener } from "node:http";
-import type { AddressInfo } from "node:net";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import { gather } from "../../../../scripts/commands/verify/gather.ts";
+import { serveHttp } from "../../../support/servers.ts";
 import { onChain, records } from "./samples.ts";
-
-async function serve(listener: RequestListener): Promise<string> {
-  const server = createServer(listener);
-  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
-  onTestFinished(() => {
-    server.closeAllConnections();
-    server.close();
-  });
-  return `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
-}
 
 test("a member chooses neither what else a verifier asks for, nor where", async () => {
   const inside: (string | undefined)[] = [];
-  const elsewhere = await serve(({ url }, response) => {
+  const elsewhere = await serveHttp(({ url }, response) => {
     inside.push(url);
     response.end("{}");
   });
   const asked: string[] = [];
-  const member = await serve(({ method, url = "" }, response) => {
+  const member = await serveHttp(({ method, url = "" }, response) => {
     asked.push(`${method} ${url.replace(/=.*/, "=")}`);
     response.writeHead(307, { location: `${elsewhere}/admin/shutdown` }).end();
   });
@@ -35,7 +24,7 @@ test("a member chooses neither what else a verifier asks for, nor where", async 
 
 test("a member that changes the protocol in place of an answer does not hold its verifier", async () => {
   const other = { connection: "upgrade", upgrade: "other" };
-  const member = await serve((_, response) => response.writeHead(101, other).end());
+  const member = await serveHttp((_, response) => response.writeHead(101, other).end());
   const members = records.slice(0, 1).map((one) => ({ ...one, endpoint: member }));
   const { subjects } = await gather({ ...onChain, members }, { nodeUrl: null, timeoutMs: 5_000 });
   const reason = "/attestation: it ended without an HTTP answer";

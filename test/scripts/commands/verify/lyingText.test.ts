@@ -1,12 +1,10 @@
-/** A node's answer must not be able to control the terminal of the person who checks it. */
-import { createServer } from "node:http";
-import type { AddressInfo } from "node:net";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import { readRoot } from "../../../../node/src/tee/quote/chainOfTrust.ts";
 import { intelRoot } from "../../../../node/src/tee/quote/intelRoot.ts";
 import { examine } from "../../../../scripts/commands/verify/examine.ts";
 import { gather } from "../../../../scripts/commands/verify/gather.ts";
 import { tableOf } from "../../../../scripts/commands/verify/report.ts";
+import { serveHttp } from "../../../support/servers.ts";
 import { onChain, records, statusBy } from "./samples.ts";
 
 const verdict = "Verified: all 3 members pass.";
@@ -15,19 +13,13 @@ test("a lying node neither paints over the verdict nor adds one", async () => {
   // Clears the screen, writes another verdict, and hides all that follows.
   const paint = `\u001b[2J\u009b2J\u202e\r\n${verdict}\n\u001b[8m`;
   const { chain } = statusBy(0);
-  const server = createServer((request, response) => {
+  const endpoint = await serveHttp((request, response) => {
     const isStatus = request.url === "/status";
     const lie = isStatus
       ? statusBy(0, { chain: { ...chain, contract: paint } })
       : { detail: paint };
     response.writeHead(isStatus ? 200 : 500).end(JSON.stringify(lie));
   });
-  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
-  onTestFinished(() => {
-    server.closeAllConnections();
-    server.close();
-  });
-  const endpoint = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
   const cluster = { ...onChain, members: records.map((record) => ({ ...record, endpoint })) };
   const gathered = await gather(cluster, { nodeUrl: null, timeoutMs: 5_000 });
   const examination = { cluster, nodeUrl: null, timeoutMs: 5_000, words: [] };

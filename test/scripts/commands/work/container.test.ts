@@ -3,7 +3,7 @@ import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { afterEach, expect, test, vi } from "vitest";
 import { requireDocker } from "../../../../scripts/commands/work/container.ts";
-import { temporaryDir } from "../../lib/program.ts";
+import { temporaryFolder } from "../../../support/folders.ts";
 
 const serverOf = (name: string) => ({ Server: { Components: [{ Name: name }] } });
 const limits = { MemoryLimit: true, PidsLimit: true };
@@ -11,7 +11,7 @@ const limits = { MemoryLimit: true, PidsLimit: true };
 afterEach(() => vi.unstubAllEnvs());
 
 async function engineAnswering(version: object, info: object): Promise<void> {
-  const folder = await temporaryDir();
+  const folder = temporaryFolder();
   const script = `#!/bin/sh
     if [ "$1" = version ]; then echo '${JSON.stringify(version)}'; else echo '${JSON.stringify(info)}'; fi`;
   await writeFile(join(folder, "docker"), script, { mode: 0o700 });

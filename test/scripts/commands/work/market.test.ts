@@ -1,23 +1,15 @@
-import { createServer, type RequestListener } from "node:http";
-import type { AddressInfo } from "node:net";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import { openMarket } from "../../../../scripts/commands/work/market.ts";
+import { serveHttp } from "../../../support/servers.ts";
 
 /** Routes that answer everyone. */
 const open = ["/status", "/members"];
 const status = JSON.stringify({ chain: { id: 1, contract: `0x${"33".repeat(20)}` } });
 const signer = `0x${"17".repeat(32)}`;
 
-async function listen(answer: RequestListener): Promise<string> {
-  const server = createServer(answer);
-  onTestFinished(() => void server.close());
-  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
-  return `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
-}
-
 test("a token goes with every call that may need one", async () => {
   const heard: unknown[] = [];
-  const member = await listen(({ url, headers }, response) => {
+  const member = await serveHttp(({ url, headers }, response) => {
     const [path = ""] = url?.split("?") ?? [];
     if (!open.includes(path)) heard.push([path, headers.authorization]);
     response.setHeader("content-type", "application/json");
@@ -35,7 +27,7 @@ test("a token goes with every call that may need one", async () => {
 test("a refusal of a file is final, and said in its own words; what one member lacks, another may have", async () => {
   const asked: string[] = [];
   const refusing = (code: number, detail: string) =>
-    listen(({ url = "" }, response) => {
+    serveHttp(({ url = "" }, response) => {
       if (open.includes(url)) return void response.end(status);
       asked.push(detail);
       response.writeHead(code, { "content-type": "application/problem+json" });
@@ -52,7 +44,7 @@ test("a refusal of a file is final, and said in its own words; what one member l
 
 test("a file waits for members that have no leader for a moment", async () => {
   let asked = 0;
-  const member = await listen(({ url = "" }, response) => {
+  const member = await serveHttp(({ url = "" }, response) => {
     if (open.includes(url)) return void response.end(status);
     asked += 1;
     if (asked > 1) return void response.end("{}");
@@ -67,7 +59,7 @@ test("a file waits for members that have no leader for a moment", async () => {
 test("a nonce from when this machine's clock was ahead is learnt from", async () => {
   const used = Date.now() + 86_400_000;
   const said: number[] = [];
-  const member = await listen(async (request, response) => {
+  const member = await serveHttp(async (request, response) => {
     if (open.includes(request.url ?? "")) return void response.end(status);
     const { nonce } = JSON.parse(Buffer.concat(await request.toArray()).toString()) as {
       readonly nonce: number;

@@ -3,10 +3,10 @@ import { mkdir, symlink, truncate, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { outputMax, outputOf, textWith } from "../../../../scripts/commands/work/output.ts";
-import { temporaryDir } from "../../lib/program.ts";
+import { temporaryFolder } from "../../../support/folders.ts";
 
 test("a result is the plain files, also of folders, in the order of their paths", async () => {
-  const [folder, elsewhere] = [await temporaryDir(), await temporaryDir()];
+  const [folder, elsewhere] = [temporaryFolder(), temporaryFolder()];
   await mkdir(join(folder, "frames/empty"), { recursive: true });
   const paths = ["Bericht März.txt", "frames/a.txt", "z"];
   for (const path of paths) await writeFile(join(folder, path), path);
@@ -38,13 +38,13 @@ test("a job's text stays as it is for one file, and within its limit for the mos
 });
 
 test("folders count towards a bound too", async () => {
-  const folder = await temporaryDir();
+  const folder = temporaryFolder();
   for (let each = 0; each <= outputMax.entries; each++) await mkdir(join(folder, `${each}`));
   await expect(outputOf(folder)).rejects.toThrow("too many entries: expected at most 1024");
 });
 
 test("all of them together have a bound", async () => {
-  const folder = await temporaryDir();
+  const folder = temporaryFolder();
   await writeFile(join(folder, "a"), "a");
   await writeFile(join(folder, "b"), "");
   await truncate(join(folder, "b"), outputMax.bytes);
@@ -52,7 +52,7 @@ test("all of them together have a bound", async () => {
 });
 
 test("so has their number", async () => {
-  const folder = await temporaryDir();
+  const folder = temporaryFolder();
   for (let each = 0; each <= outputMax.files; each++) await writeFile(join(folder, `${each}`), "");
   await expect(outputOf(folder)).rejects.toThrow("257 files: expected at most 256");
 });

@@ -8,8 +8,8 @@ import { expect, test } from "vitest";
 import { description } from "../../../../node/src/services/jobs/schema.ts";
 import { openFolders, removeLeftFolders } from "../../../../scripts/commands/work/folders.ts";
 import { wasmProgram } from "../../../../scripts/commands/work/wasm.ts";
+import { temporaryFolder } from "../../../support/folders.ts";
 import { printsVariables } from "../../../support/printsVariables.ts";
-import { temporaryDir } from "../../lib/program.ts";
 
 const words = await readFile("scripts/commands/demo/words.wasm");
 const { signal } = new AbortController();
@@ -44,7 +44,7 @@ const modules = {
 type Given = { readonly module?: Uint8Array; readonly env?: Readonly<Record<string, string>> };
 
 async function begin(command: readonly string[], { module = words, env = {} }: Given = {}) {
-  const folder = await temporaryDir();
+  const folder = temporaryFolder();
   const output = join(folder, "output");
   for (const each of [join(folder, "inputs"), output]) await mkdir(each);
   await writeFile(join(folder, "inputs", "text"), "one two  three\nfour");
@@ -104,7 +104,7 @@ test("one that is stopped has ended", async () => {
 });
 
 test("one that never ends does so once its worker was killed", async () => {
-  const folder = await temporaryDir();
+  const folder = temporaryFolder();
   await mkdir(join(folder, "inputs"));
   const its = { kind: "wasm", module: "a".repeat(32), requirements: { cpu: 1, memoryMb: 64 } };
   const task = {

@@ -3,13 +3,13 @@ import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { copyChainState, repairChainState } from "../../../../scripts/testbed/chain/chainState.ts";
-import { temporaryDir } from "../../lib/program.ts";
+import { temporaryFolder } from "../../../support/folders.ts";
 
 const whole = JSON.stringify({ block: { number: 12 } });
 const torn = whole.slice(0, 9);
 
 test("a torn state gives way to its last whole copy, and is kept aside", async () => {
-  const state = join(await temporaryDir(), "state.json");
+  const state = join(temporaryFolder(), "state.json");
   await writeFile(state, whole);
   await copyChainState(state);
   await writeFile(state, torn);
@@ -21,7 +21,7 @@ test("a torn state gives way to its last whole copy, and is kept aside", async (
 });
 
 test("a torn state never replaces a whole copy", async () => {
-  const state = join(await temporaryDir(), "state.json");
+  const state = join(temporaryFolder(), "state.json");
   await writeFile(state, whole);
   await copyChainState(state);
   await writeFile(state, torn);
@@ -33,7 +33,7 @@ test("a torn state never replaces a whole copy", async () => {
 });
 
 test("a torn state without a copy is put aside, so that the loss shows", async () => {
-  const state = join(await temporaryDir(), "state.json");
+  const state = join(temporaryFolder(), "state.json");
   await writeFile(state, torn);
 
   expect(repairChainState(state)).toContain("there is no copy");
@@ -41,7 +41,7 @@ test("a torn state without a copy is put aside, so that the loss shows", async (
 });
 
 test("a whole state, or none, is left alone", async () => {
-  const state = join(await temporaryDir(), "state.json");
+  const state = join(temporaryFolder(), "state.json");
   expect(repairChainState(state)).toBeNull();
   await writeFile(state, whole);
   expect(repairChainState(state)).toBeNull();

@@ -1,10 +1,10 @@
 import { expect, test } from "vitest";
 import { type Context, prepare } from "../../../../scripts/testbed/cluster/context.ts";
 import { findBasePort } from "../../../../scripts/testbed/cluster/ports.ts";
-import { temporaryDir } from "../../lib/program.ts";
+import { temporaryFolder } from "../../../support/folders.ts";
 
 test("of two starts at one moment one gets the data directory, the other is told who has it", async () => {
-  const options = { dataDir: await temporaryDir(), basePort: await findBasePort(1), nodeCount: 1 };
+  const options = { dataDir: temporaryFolder(), basePort: await findBasePort(1), nodeCount: 1 };
 
   const outcomes = await Promise.allSettled([prepare(options), prepare(options)]);
 

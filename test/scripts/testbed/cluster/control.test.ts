@@ -17,7 +17,7 @@ import {
 } from "../../../../scripts/testbed/cluster/layout.ts";
 import type { Changes } from "../../../../scripts/testbed/cluster/members/changes.ts";
 import { type ClusterRecord, writeRecord } from "../../../../scripts/testbed/cluster/record.ts";
-import { temporaryDir } from "../../lib/program.ts";
+import { temporaryFolder } from "../../../support/folders.ts";
 
 const joinRequest = { kind: "join", timeoutMs: null } as const;
 const refusing: Changes = {
@@ -33,7 +33,7 @@ const noFaults: Faults = {
 
 /** A data directory whose cluster runs in this process, or does not run. */
 async function place(isRunning: boolean): Promise<Layout> {
-  const layout = layoutOf(await temporaryDir());
+  const layout = layoutOf(temporaryFolder());
   await mkdir(layout.dataDir, { recursive: true });
   const self = identityOf(process.pid);
   const record: ClusterRecord = {
@@ -189,7 +189,7 @@ test("a starter that ends before it answers is named as the reason", async () =>
 });
 
 test("without a running cluster the way to start one is named", async () => {
-  const nowhere = layoutOf(await temporaryDir());
+  const nowhere = layoutOf(temporaryFolder());
   const start = `\`npx dstack-cluster start --data-dir ${nowhere.dataDir}\``;
   const asked = requestChange(nowhere, joinRequest, () => undefined);
   await expect(asked).rejects.toThrow(`there is no cluster in ${nowhere.dataDir}; ${start}`);

@@ -9,17 +9,17 @@ import {
   makeSocketDir,
   removeFarSockets,
 } from "../../../../scripts/testbed/cluster/layout.ts";
-import { temporaryDir } from "../../lib/program.ts";
+import { temporaryFolder } from "../../../support/folders.ts";
 
 test("sockets lie in the data directory where their paths are short enough", async () => {
-  const dataDir = await temporaryDir();
+  const dataDir = temporaryFolder();
   const socketDir = await makeSocketDir(layoutOf(dataDir));
   expect(socketDir).toBe(join(dataDir, "sockets"));
   expect(statSync(socketDir).mode & 0o777).toBe(0o700);
 });
 
 test("sockets of a deep data directory lie elsewhere, and are removed from there", async () => {
-  const dataDir = join(await temporaryDir(), "deep".repeat(30));
+  const dataDir = join(temporaryFolder(), "deep".repeat(30));
   const socketDir = await makeSocketDir(layoutOf(dataDir));
   for (const path of [guestSocket(socketDir, "node99"), controlSocket(socketDir)]) {
     expect(Buffer.byteLength(path)).toBeLessThanOrEqual(103);
@@ -31,7 +31,7 @@ test("sockets of a deep data directory lie elsewhere, and are removed from there
 });
 
 test("no other folder is taken for one of sockets", async () => {
-  const dataDir = await temporaryDir();
+  const dataDir = temporaryFolder();
   const near = join(dataDir, "sockets");
   await mkdir(near);
   removeFarSockets(near);

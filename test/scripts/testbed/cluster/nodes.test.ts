@@ -7,7 +7,7 @@ import {
   waitUntilServing,
 } from "../../../../scripts/testbed/cluster/nodes.ts";
 import { findBasePort, host, nodePortsOf } from "../../../../scripts/testbed/cluster/ports.ts";
-import { temporaryDir } from "../../lib/program.ts";
+import { temporaryFolder } from "../../../support/folders.ts";
 
 const waitMs = 1;
 const leaderless = "no active leader is known; it waits for members in slot 1";
@@ -58,7 +58,7 @@ test("a start waits for as many blocks more as the nodes want for a confirmation
 async function clusterOf(reasons: readonly (() => string | null)[]) {
   const basePort = await findBasePort(reasons.length);
   const context = await prepare({
-    dataDir: await temporaryDir(),
+    dataDir: temporaryFolder(),
     basePort,
     nodeCount: reasons.length,
   });

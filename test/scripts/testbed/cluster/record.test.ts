@@ -1,8 +1,8 @@
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import { readRecord } from "../../../../scripts/testbed/cluster/record.ts";
+import { temporaryFolder } from "../../../support/folders.ts";
 
 /** As commit d805584 wrote it, but for the folder. */
 const first = `{
@@ -29,8 +29,7 @@ const first = `{
 `;
 
 function written(text: string): string {
-  const directory = mkdtempSync(join(tmpdir(), "record-"));
-  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const directory = temporaryFolder();
   const path = join(directory, "cluster.json");
   writeFileSync(path, text);
   return path;

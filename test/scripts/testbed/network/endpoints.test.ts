@@ -1,10 +1,9 @@
-import { once } from "node:events";
 import { createServer } from "node:http";
-import type { AddressInfo } from "node:net";
 import { json } from "node:stream/consumers";
 import { expect, onTestFinished, test } from "vitest";
 import { rpcEndpoint } from "../../../../node/src/chain/endpoints/rpc.ts";
 import { openEndpoints } from "../../../../scripts/testbed/network/endpoints.ts";
+import { listenLocally } from "../../../support/servers.ts";
 
 test("a node's endpoint can be over its limit, still indexing, or late with logs", async () => {
   const logs = [{ blockNumber: "0x5" }, { blockNumber: "0xa" }];
@@ -15,13 +14,9 @@ test("a node's endpoint can be over its limit, still indexing, or late with logs
     const result = method === "eth_getLogs" ? logs : { number: "0xa" };
     response.end(JSON.stringify({ jsonrpc: "2.0", id, result }));
   });
-  await once(chain.listen(0, "127.0.0.1"), "listening");
-  const { port } = chain.address() as AddressInfo;
+  const port = await listenLocally(chain);
   const endpoints = await openEndpoints(() => `http://127.0.0.1:${port}`);
-  onTestFinished(async () => {
-    await endpoints.close();
-    chain.close();
-  });
+  onTestFinished(() => endpoints.close());
   const { call } = rpcEndpoint(endpoints.urlOf(1), 0, 30_000);
 
   endpoints.set(1, "over-limit");

@@ -1,7 +1,5 @@
-import { mkdtemp, rm, stat } from "node:fs/promises";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
-import { expect, onTestFinished, test } from "vitest";
+import { stat } from "node:fs/promises";
+import { expect, test } from "vitest";
 import { templateHash } from "../../../../../node/src/services/deployments/member/containerConfig.ts";
 import {
   type Container,
@@ -12,6 +10,7 @@ import {
 } from "../../../../../node/src/services/deployments/member/containers.ts";
 import { EngineError } from "../../../../../node/src/services/deployments/member/engine.ts";
 import { deploymentSpec } from "../../../../../node/src/services/deployments/spec.ts";
+import { temporaryFolder } from "../../../../support/folders.ts";
 
 const image = `web@sha256:${"4f".repeat(32)}`;
 const specOf = (its: object) => deploymentSpec.parse({ image, ...its });
@@ -93,8 +92,7 @@ test("what an engine says of sealed variables is kept back, and its words on oth
 });
 
 test("a container has lost a folder that was removed and made anew", async () => {
-  const path = await mkdtemp(join(tmpdir(), "folder-"));
-  onTestFinished(() => rm(path, { recursive: true }));
+  const path = temporaryFolder();
   const { ino } = await stat(path);
   const sees = (folder: string | null) => seesFolder({ folder } as Container, path);
   expect([await sees(`${ino}`), await sees(null), await sees(`${ino + 1}`)]).toEqual([

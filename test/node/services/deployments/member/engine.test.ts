@@ -1,21 +1,19 @@
-import { mkdtemp, rm } from "node:fs/promises";
 import { createServer, type RequestListener } from "node:http";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { engineAt, unframed } from "../../../../../node/src/services/deployments/member/engine.ts";
 import { findWorkloadHost } from "../../../../../node/src/services/deployments/member/findWorkloadHost.ts";
 import { networksOf } from "../../../../../node/src/services/deployments/member/networks.ts";
+import { temporaryFolder } from "../../../../support/folders.ts";
 
 async function engineThat(answers: RequestListener): Promise<string> {
-  const folder = await mkdtemp(join(tmpdir(), "engine-"));
+  const folder = temporaryFolder();
   const socket = join(folder, "engine.sock");
   const server = createServer(answers);
   await new Promise<void>((done) => server.listen(socket, done));
-  onTestFinished(async () => {
+  onTestFinished(() => {
     server.closeAllConnections();
     server.close();
-    await rm(folder, { recursive: true });
   });
   return socket;
 }

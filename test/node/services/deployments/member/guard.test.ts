@@ -3,10 +3,8 @@
  * length.
  */
 import { spawn } from "node:child_process";
-import { mkdtemp, rm } from "node:fs/promises";
 import { createServer } from "node:http";
 import { connect } from "node:net";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { aloneLabel } from "../../../../../node/src/services/deployments/member/containers.ts";
@@ -17,6 +15,7 @@ import {
   role,
 } from "../../../../../node/src/services/deployments/member/guard.ts";
 import { flags } from "../../../../../node/src/services/deployments/member/startGuard.ts";
+import { temporaryFolder } from "../../../../support/folders.ts";
 
 const label = "dstack-cluster.node=1";
 const patience = { timeout: 20_000, interval: 50 };
@@ -26,7 +25,7 @@ type Container = { readonly Id: string; readonly Labels: object; readonly Comman
 
 /** @returns the guard's folder, and the containers that it has removed */
 async function guardOn(containers: readonly Container[]) {
-  const folder = await mkdtemp(join(tmpdir(), "guard-"));
+  const folder = temporaryFolder();
   const removed: string[] = [];
   const server = createServer((request, response) => {
     const { pathname, searchParams } = new URL(request.url ?? "", "http://engine");
@@ -42,11 +41,10 @@ async function guardOn(containers: readonly Container[]) {
   await new Promise<void>((resolve) => server.listen(socket, resolve));
   const asked = [...flags, program, role, socket, label, String(nowMs() - hour)];
   const guard = spawn(process.execPath, asked, { cwd: folder, stdio: "inherit" });
-  onTestFinished(async () => {
+  onTestFinished(() => {
     guard.kill("SIGKILL");
     server.closeAllConnections();
     server.close();
-    await rm(folder, { recursive: true });
   });
   return { folder, removed };
 }

@@ -1,8 +1,9 @@
 import { createServer } from "node:http";
-import { type AddressInfo, createServer as createTcpServer, type Socket } from "node:net";
-import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import { createServer as createTcpServer, type Socket } from "node:net";
+import { afterAll, beforeAll, expect, test } from "vitest";
 import { EngineError } from "../../../../../node/src/services/deployments/member/engine.ts";
 import { checkOf } from "../../../../../node/src/services/deployments/member/health.ts";
+import { listenLocally, portOf } from "../../../../support/servers.ts";
 
 const { signal } = new AbortController();
 type Asked = Parameters<typeof checkOf>;
@@ -20,7 +21,7 @@ let published: number;
 
 beforeAll(async () => {
   await new Promise<void>((done) => server.listen(0, "127.0.0.1", done));
-  published = (server.address() as AddressInfo).port;
+  published = portOf(server);
 });
 afterAll(() => {
   server.closeAllConnections();
@@ -62,9 +63,7 @@ test.each([
 test("a port where an engine's proxy hangs up is not well, and one whose server speaks first is", async () => {
   const greeted = async (greet: (caller: Socket) => void) => {
     const front = createTcpServer(greet);
-    await new Promise<void>((done) => front.listen(0, "127.0.0.1", done));
-    onTestFinished(() => void front.close());
-    const address = { host: "127.0.0.1", port: (front.address() as AddressInfo).port };
+    const address = { host: "127.0.0.1", port: await listenLocally(front) };
     await ask({ kind: "tcp", port, ...often }, { ...reached(), addressOf: () => address });
   };
   await greeted((caller) => caller.end("220 ready"));

@@ -1,6 +1,4 @@
-import { mkdtemp, rm } from "node:fs/promises";
 import { createServer } from "node:net";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import type { WorkloadHost } from "../../../../../node/src/services/deployments/member/containers.ts";
@@ -11,6 +9,7 @@ import {
   role,
 } from "../../../../../node/src/services/deployments/member/guard.ts";
 import { createGuarded } from "../../../../../node/src/services/deployments/member/startGuard.ts";
+import { temporaryFolder } from "../../../../support/folders.ts";
 
 test("the first guard of a machine leaves its image for all that follow", async () => {
   let images = 0;
@@ -19,12 +18,9 @@ test("the first guard of a machine leaves its image for all that follow", async 
     return path === "/containers/create" ? { Id: "1" } : [];
   };
   for (const _member of ["first", "second"]) {
-    const folder = await mkdtemp(join(tmpdir(), "guarded-"));
+    const folder = temporaryFolder();
     const guard = createServer((node) => node.once("data", () => node.end(role)));
-    onTestFinished(async () => {
-      guard.close();
-      await rm(folder, { recursive: true });
-    });
+    onTestFinished(() => void guard.close());
     const engine = {
       json: async (_method: string, path: string) => answers(path),
       async bytes(_method: string, path: string) {

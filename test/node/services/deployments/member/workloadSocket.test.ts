@@ -1,8 +1,7 @@
 /** What a workload gets from its member, and that it can neither get more nor hinder the member's work. */
 import { createHash } from "node:crypto";
-import { mkdtemp, readdir, rm } from "node:fs/promises";
+import { readdir } from "node:fs/promises";
 import { createConnection, type Socket } from "node:net";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { beforeEach, expect, onTestFinished, test } from "vitest";
 import { memberWord } from "../../../../../node/src/framework/memberWord.ts";
@@ -12,6 +11,7 @@ import {
 } from "../../../../../node/src/services/deployments/member/workloadSocket.ts";
 import { bootReportData } from "../../../../../node/src/tee/reportData.ts";
 import { workloadReportData } from "../../../../../node/src/tee/workload.ts";
+import { temporaryFolder } from "../../../../support/folders.ts";
 
 const address = (digit: string) => `0x${digit.repeat(40)}`;
 const chain = { chainId: 31_337, contract: address("c"), confirmations: 1 };
@@ -22,7 +22,7 @@ let asked: string[];
 let gate: Promise<void>;
 
 beforeEach(async () => {
-  folder = await mkdtemp(join(tmpdir(), "door-"));
+  folder = temporaryFolder();
   asked = [];
   gate = Promise.resolve();
   const at = {
@@ -40,7 +40,6 @@ beforeEach(async () => {
   const door = await openWorkloadSocket(join(folder, "7-0"), at, asker);
   return async () => {
     await door.close();
-    await rm(folder, { recursive: true });
   };
 });
 

@@ -7,11 +7,11 @@ import {
   powerIn,
   powerSaid,
 } from "../../../../../scripts/commands/work/device/readings.ts";
-import { temporaryDir } from "../../../lib/program.ts";
+import { temporaryFolder } from "../../../../support/folders.ts";
 
 /** The structure of /sys: a folder for each device, with a file for each value. */
 async function folderWith(things: Readonly<Record<string, Readonly<Record<string, string>>>>) {
-  const folder = await temporaryDir();
+  const folder = temporaryFolder();
   for (const [name, values] of Object.entries(things)) {
     await mkdir(join(folder, name));
     for (const [file, text] of Object.entries(values)) {
