@@ -2,7 +2,7 @@
 import "reflect-metadata";
 import { createServer } from "node:http";
 import { Extension } from "@peculiar/x509";
-import { beforeAll, expect, test } from "vitest";
+import { expect, test } from "vitest";
 import { createCollateralStore } from "../../../node/src/tee/collateral/collateralStore.ts";
 import { fetchCollateral } from "../../../node/src/tee/collateral/pccs.ts";
 import { readRoot, verifyChainOfTrust } from "../../../node/src/tee/quote/chainOfTrust.ts";
@@ -11,7 +11,6 @@ import { parseQuote } from "../../../node/src/tee/quote/quote.ts";
 import { signP256 } from "../../../simulator/src/keys/p256.ts";
 import { issueCertificate } from "../../../simulator/src/pki/issue.ts";
 import { authorities } from "../../../simulator/src/pki/party.ts";
-import type { Pki } from "../../../simulator/src/pki/pki.ts";
 import { faultOf } from "../../support/faults.ts";
 import { temporaryFolder } from "../../support/folders.ts";
 import { recordingLog } from "../../support/recorders.ts";
@@ -20,10 +19,7 @@ import { type Change, hierarchy, model, quoteOf, startPccs } from "./development
 
 const hourMs = 3_600_000;
 const patience = { timeout: 60_000 };
-let pki: Pki;
-beforeAll(async () => {
-  pki = await hierarchy();
-});
+const pki = await hierarchy();
 
 function storeAt(pccsUrl: string, clockMs = () => 0) {
   return createCollateralStore({

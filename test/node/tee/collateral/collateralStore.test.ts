@@ -1,9 +1,8 @@
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { beforeAll, expect, test } from "vitest";
+import { expect, test } from "vitest";
 import { createCollateralStore } from "../../../../node/src/tee/collateral/collateralStore.ts";
 import { readRoot } from "../../../../node/src/tee/quote/chainOfTrust.ts";
-import type { Pki } from "../../../../simulator/src/pki/pki.ts";
 import { faultOf } from "../../../support/faults.ts";
 import { temporaryFolder } from "../../../support/folders.ts";
 import { recordingLog } from "../../../support/recorders.ts";
@@ -13,10 +12,7 @@ const hourMs = 3_600_000;
 const dayMs = 24 * hourMs;
 /** Long enough for busy machines. */
 const patienceMs = 60_000;
-let pki: Pki;
-beforeAll(async () => {
-  pki = await hierarchy();
-});
+const pki = await hierarchy();
 
 /** A store with the test's clocks: a monotonic one, and the date. */
 function storeAt(pccs: Pccs, directory: string, of = pki) {

@@ -1,16 +1,12 @@
 import { createServer } from "node:https";
-import { beforeAll, expect, test } from "vitest";
+import { expect, test } from "vitest";
 import { fetchCollateral } from "../../../../node/src/tee/collateral/pccs.ts";
 import { createTlsIdentity } from "../../../../node/src/transport/identity.ts";
 import { collateralOf } from "../../../../simulator/src/pccs/collateral.ts";
-import type { Pki } from "../../../../simulator/src/pki/pki.ts";
 import { listenLocally } from "../../../support/servers.ts";
 import { hierarchy, model } from "../development.ts";
 
-let pki: Pki;
-beforeAll(async () => {
-  pki = await hierarchy();
-});
+const pki = await hierarchy();
 
 /** A service with a self-signed certificate, as the installer of Intel's makes one. */
 async function startOwnPccs(body?: string) {

@@ -1,13 +1,9 @@
-import { beforeAll, expect, test } from "vitest";
+import { expect, test } from "vitest";
 import { readPck } from "../../../../node/src/tee/quote/pck.ts";
 import { parseQuote } from "../../../../node/src/tee/quote/quote.ts";
-import type { Pki } from "../../../../simulator/src/pki/pki.ts";
 import { hierarchy, quoteOf } from "../development.ts";
 
-let pki: Pki;
-beforeAll(async () => {
-  pki = await hierarchy();
-});
+const pki = await hierarchy();
 
 /** Offsets from the start of the quote, in Intel's layout. */
 const outerType = 764;

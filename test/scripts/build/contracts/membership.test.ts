@@ -1,10 +1,5 @@
-import { type ChildProcess, spawn } from "node:child_process";
-import { once } from "node:events";
-import { join } from "node:path";
-import { createInterface } from "node:readline";
-import { secp256k1 } from "@noble/curves/secp256k1";
 import { keccak_256 } from "@noble/hashes/sha3";
-import { bytesToHex, concatBytes, hexToBytes, utf8ToBytes } from "@noble/hashes/utils";
+import { utf8ToBytes } from "@noble/hashes/utils";
 import {
   type Address,
   concatHex,
@@ -14,6 +9,7 @@ import {
   http,
   keccak256,
   publicActions,
+  toBytes,
   toHex,
   walletActions,
 } from "viem";
@@ -38,31 +34,28 @@ import {
   receiptVerifierAbi,
   receiptVerifierBytecode,
 } from "../../../../scripts/testbed/chain/receiptVerifier.ts";
+import { type Anvil, startAnvil } from "../../../support/anvil.ts";
 import { proofOf as stateProofOf } from "../../commands/receipt/samples.ts";
+import { keyProofOf, signedTypes } from "./signing.ts";
 
 const kmsKey = keccak_256(utf8ToBytes("kms"));
 const appKey = keccak_256(utf8ToBytes("app"));
 const nodes = ["one", "two", "three"].map((name) => privateKeyToAccount(keccak256(toHex(name))));
 const owner = privateKeyToAccount(keccak256(toHex("owner")));
 
-let anvil: ChildProcess;
+let anvil: Anvil;
 let chain: ReturnType<typeof connect>;
 let contract: ReturnType<typeof contractAt>;
 
 beforeAll(async () => {
-  const program = join(import.meta.dirname, "../../../../node_modules/.bin/anvil");
-  anvil = spawn(program, ["--port", "0"], { stdio: ["ignore", "pipe", "inherit"] });
-  chain = connect(await addressOf(anvil));
+  anvil = await startAnvil();
+  chain = connect(anvil.url);
   for (const { address } of [owner, ...nodes]) {
     await chain.setBalance({ address, value: 10n ** 18n });
   }
 });
 
-afterAll(async () => {
-  const exited = once(anvil, "exit");
-  anvil.kill();
-  await exited;
-});
+afterAll(() => anvil?.stop());
 
 test("the committed bytecode deploys under a chain's ordinary limits", async () => {
   const configuration = {
@@ -100,7 +93,13 @@ test("nodes register with proofs as dstack emits them, and mandate 1 begins", as
       endpoint: `http://127.0.0.1:808${i + 1}`,
       peerEndpoint: `127.0.0.1:908${i + 1}`,
     };
-    const proof = proofOf(node, instanceId);
+    const proof = keyProofOf({
+      kmsKey,
+      appKey,
+      appId: toBytes(contract.address),
+      instanceId: toBytes(instanceId),
+      nodePublicKey: toBytes(node.publicKey),
+    });
     await succeeds(contract.write.register([tokenId, record, proof], { account: node }));
   }
   expect(await contract.read.cluster()).toMatchObject({
@@ -116,14 +115,7 @@ test("two of three members end the mandate by signing, and anyone brings their s
   const message = { mandate: 1n, leader, successor: 2, deadline: 2n ** 64n - 1n };
   const typedData = {
     domain: domain(),
-    types: {
-      NoConfidence: [
-        { name: "mandate", type: "uint64" },
-        { name: "leader", type: "address" },
-        { name: "successor", type: "uint8" },
-        { name: "deadline", type: "uint64" },
-      ],
-    },
+    types: signedTypes,
     primaryType: "NoConfidence",
     message,
   } as const;
@@ -147,17 +139,9 @@ test("a verifier beside the contract finds entries and keys under what a quorum 
   const { stateHash } = value.checkpoint;
   const [beginning] = (await contract.read.cluster()).beginnings as readonly [Hex];
   const checkpoint = { beginning, index: 5n, logRoot: `0x${logRoot}`, stateHash } as const;
-  const types = {
-    Checkpoint: [
-      { name: "beginning", type: "bytes32" },
-      { name: "index", type: "uint64" },
-      { name: "logRoot", type: "bytes32" },
-      { name: "stateHash", type: "bytes32" },
-    ],
-  } as const;
   const typedData = {
     domain: domain(),
-    types,
+    types: signedTypes,
     primaryType: "Checkpoint",
     message: checkpoint,
   } as const;
@@ -252,16 +236,6 @@ function connect(url: string) {
     .extend(walletActions);
 }
 
-/** The address that anvil reports. */
-async function addressOf({ stdout }: ChildProcess): Promise<string> {
-  if (stdout === null) throw new Error("expected anvil's output to be piped");
-  for await (const line of createInterface({ input: stdout })) {
-    const address = /^Listening on (\S+)$/.exec(line)?.[1];
-    if (address !== undefined) return `http://${address}`;
-  }
-  throw new Error("anvil ended before it listened");
-}
-
 function contractAt(address: Address) {
   return getContract({ address, abi: membershipAbi, client: chain });
 }
@@ -271,34 +245,6 @@ async function succeeds(transaction: Promise<Hex>): Promise<void> {
   expect(status).toBe("success");
 }
 
-function proofOf(node: PrivateKeyAccount, instanceId: Hex) {
-  const nodeKey = hexToBytes(node.publicKey.slice(2));
-  const purpose = `cluster-node:${instanceId.slice(2)}`;
-  const nodeMessage = utf8ToBytes(`${purpose}:${bytesToHex(compressed(nodeKey))}`);
-  const appPublicKey = secp256k1.getPublicKey(appKey, false);
-  const appMessage = concatBytes(
-    utf8ToBytes("dstack-kms-issued:"),
-    hexToBytes(contract.address.slice(2)),
-    compressed(appPublicKey),
-  );
-  return {
-    derivedPublicKey: toHex(nodeKey.slice(1)),
-    appPublicKey: toHex(appPublicKey.slice(1)),
-    appSignature: signatureOf(appKey, nodeMessage),
-    kmsSignature: signatureOf(kmsKey, appMessage),
-  };
-}
-
-function compressed(publicKey: Uint8Array): Uint8Array {
-  return secp256k1.ProjectivePoint.fromHex(publicKey).toRawBytes(true);
-}
-
 function addressOfKey(key: Uint8Array): Address {
   return privateKeyToAccount(toHex(key)).address;
-}
-
-/** r, s and v (0 or 1), for the raw Keccak hash of the message. */
-function signatureOf(key: Uint8Array, message: Uint8Array): Hex {
-  const signature = secp256k1.sign(keccak_256(message), key, { lowS: true });
-  return toHex(concatBytes(signature.toCompactRawBytes(), Uint8Array.of(signature.recovery)));
 }

@@ -1,7 +1,7 @@
 import { secp256k1 } from "@noble/curves/secp256k1";
 import { sha256 } from "@noble/hashes/sha2";
 import { keccak_256 } from "@noble/hashes/sha3";
-import { bytesToHex, concatBytes, hexToBytes, utf8ToBytes } from "@noble/hashes/utils";
+import { concatBytes, hexToBytes, utf8ToBytes } from "@noble/hashes/utils";
 import {
   concatHex,
   encodeAbiParameters,
@@ -17,6 +17,7 @@ import {
 } from "viem";
 import { publicKeyToAddress } from "viem/utils";
 import { expect, test } from "vitest";
+import { keyProofOf, signedTypes } from "./signing.ts";
 
 // The contract's tests read this file. Its values are computed here with independent libraries.
 const vectorsPath = "../../../../contracts/test/vectors.json";
@@ -33,27 +34,17 @@ test("the contract's test vectors are what noble and viem compute", async () => 
   await expect(`${JSON.stringify(vectors, null, 2)}\n`).toMatchFileSnapshot(vectorsPath);
 });
 
-/** The chain of two signatures, signed and encoded as dstack's KMS and guest agent do. */
 function keyProofVector() {
   const [kmsKey, appKey, nodeKey] = ["kms", "app", "node"].map(secretOf) as [Key, Key, Key];
   const appId = keccak_256(utf8ToBytes("app id")).slice(0, 20);
   const instanceId = keccak_256(utf8ToBytes("instance id")).slice(0, 20);
-  const purpose = `cluster-node:${bytesToHex(instanceId)}`;
-  const nodeMessage = utf8ToBytes(`${purpose}:${bytesToHex(publicKeyOf(nodeKey, true))}`);
-  const kmsMessage = concatBytes(
-    utf8ToBytes("dstack-kms-issued:"),
-    appId,
-    publicKeyOf(appKey, true),
-  );
+  const nodePublicKey = secp256k1.getPublicKey(nodeKey, false);
   return {
-    kmsRoot: publicKeyToAddress(toHex(publicKeyOf(kmsKey, false))),
+    kmsRoot: publicKeyToAddress(toHex(secp256k1.getPublicKey(kmsKey, false))),
     appId: toHex(appId),
     instanceId: toHex(instanceId),
-    caller: publicKeyToAddress(toHex(publicKeyOf(nodeKey, false))),
-    derivedPublicKey: toHex(publicKeyOf(nodeKey, false).slice(1)),
-    appPublicKey: toHex(publicKeyOf(appKey, false).slice(1)),
-    appSignature: signatureOf(appKey, nodeMessage),
-    kmsSignature: signatureOf(kmsKey, kmsMessage),
+    caller: publicKeyToAddress(toHex(nodePublicKey)),
+    ...keyProofOf({ kmsKey, appKey, appId, instanceId, nodePublicKey }),
   };
 }
 
@@ -61,16 +52,6 @@ type Key = Uint8Array;
 
 function secretOf(name: string): Key {
   return keccak_256(utf8ToBytes(`test vector: ${name}`));
-}
-
-function publicKeyOf(key: Key, compressed: boolean): Uint8Array {
-  return secp256k1.getPublicKey(key, compressed);
-}
-
-/** r, s and v (0 or 1), for the raw Keccak hash of the message. */
-function signatureOf(key: Key, message: Uint8Array): Hex {
-  const signature = secp256k1.sign(keccak_256(message), key, { lowS: true });
-  return toHex(concatBytes(signature.toCompactRawBytes(), Uint8Array.of(signature.recovery)));
 }
 
 function digestVectors() {
@@ -105,26 +86,6 @@ function digestVectors() {
     }),
   };
 }
-
-const signedTypes = {
-  NoConfidence: [
-    { name: "mandate", type: "uint64" },
-    { name: "leader", type: "address" },
-    { name: "successor", type: "uint8" },
-    { name: "deadline", type: "uint64" },
-  ],
-  Removal: [
-    { name: "mandate", type: "uint64" },
-    { name: "member", type: "address" },
-    { name: "deadline", type: "uint64" },
-  ],
-  Checkpoint: [
-    { name: "beginning", type: "bytes32" },
-    { name: "index", type: "uint64" },
-    { name: "logRoot", type: "bytes32" },
-    { name: "stateHash", type: "bytes32" },
-  ],
-} as const;
 
 /** A genesis of three members, followed in mandate 2 by a cold start that does not name the second. */
 function beginningVectors() {

@@ -13,6 +13,7 @@ import { governanceOf, timelockOf } from "../../../../scripts/testbed/chain/gove
 import { jobAddressesOf, jobContractsOf } from "../../../../scripts/testbed/chain/jobBook.ts";
 import { type Anvil, startAnvil } from "../../../support/anvil.ts";
 import { transact } from "../../../support/membership.ts";
+import { blankDeployment } from "./samples.ts";
 
 /** Changes the compiler's metadata at the end of a contract. This changes only its address. */
 const { changed } = vi.hoisted(() => ({
@@ -41,21 +42,12 @@ afterAll(() => anvil?.stop());
 
 function deploymentOf(contract: Address): Deployment & { readonly contract: Address } {
   return {
+    ...blankDeployment,
     chainId: 31_337,
     kms: contract,
     contract,
-    release: "1.0.0",
-    values: {},
-    gateway: null,
-    devices: "any",
-    osImages: [],
-    composeHashes: [],
-    members: {},
-    instances: {},
-    lost: [],
     jobBook: true,
     founder: developer,
-    contracts: {},
   };
 }
 

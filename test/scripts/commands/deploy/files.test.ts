@@ -7,6 +7,7 @@ import { expect, test } from "vitest";
 import type { Deployment } from "../../../../scripts/commands/deploy/deployment.ts";
 import { writeFiles } from "../../../../scripts/commands/deploy/files.ts";
 import { temporaryFolder } from "../../../support/folders.ts";
+import { blankDeployment } from "./samples.ts";
 
 const contract = `0x${"c0".repeat(20)}` as const;
 const kms = `0x${"5f".repeat(20)}` as const;
@@ -18,21 +19,12 @@ type Change = Partial<Pick<Deployment, "gateway" | "values">>;
 async function written(chainId: number, change: Change = {}, there?: string): Promise<string> {
   const folder = there ?? temporaryFolder();
   const deployment = {
+    ...blankDeployment,
     chainId,
     kms,
     contract,
-    release: "1.0.0",
-    values: {},
     gateway: "gateway.example",
-    devices: "any" as const,
-    osImages: [],
-    composeHashes: [],
     members: { node1: null },
-    instances: {},
-    lost: [],
-    contracts: {},
-    jobBook: false,
-    founder: null,
     ...change,
   };
   const before = there === undefined ? null : { gateway: "gateway.example" };

@@ -13,6 +13,7 @@ import { votesOf } from "../../../../scripts/commands/deploy/votes.ts";
 import { type Anvil, startAnvil } from "../../../support/anvil.ts";
 import { deployKms, type Kms } from "../../../support/kms.ts";
 import { transact } from "../../../support/membership.ts";
+import { blankDeployment } from "./samples.ts";
 
 const hashOf = (digits: string): Bytes32 => `0x${digits.repeat(32)}`;
 const walletOf = (digits: string): Address => `0x${digits.repeat(20)}`;
@@ -43,20 +44,15 @@ async function wantedNow(): Promise<Wanted> {
     despiteSilence: false,
     funds: ether,
     deployment: {
+      ...blankDeployment,
       chainId: 31_337,
       kms: kms.address as Address,
       contract,
-      release: "1.0.0",
-      values: {},
       creation,
-      gateway: null,
       devices: [hashOf("d1")],
       osImages: [kms.osImageHash as Bytes32],
       composeHashes,
       members: { node1: walletOf("a1"), node2: null },
-      instances: {},
-      lost: [],
-      contracts: {},
       jobBook: true,
       founder: walletOf("f0"),
     },

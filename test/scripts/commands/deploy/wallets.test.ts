@@ -8,6 +8,7 @@ import { beforeEach, expect, test } from "vitest";
 import { findWallets } from "../../../../scripts/commands/deploy/wallets.ts";
 import { temporaryFolder } from "../../../support/folders.ts";
 import { listenLocally } from "../../../support/servers.ts";
+import { blankDeployment } from "./samples.ts";
 
 const walletOf = (digits: string) => `0x${digits.repeat(20)}` as const;
 const instance = "1d".repeat(20);
@@ -26,21 +27,11 @@ async function find(
 ) {
   const folder = there ?? (await folderOfTwo());
   const deployment = {
+    ...blankDeployment,
     chainId: 1,
     kms: walletOf("5f"),
     contract: walletOf("c0"),
-    release: "1.0.0",
-    values: {},
-    gateway: null,
-    devices: "any" as const,
-    osImages: [],
-    composeHashes: [],
     members: { node1: known, node2: null },
-    instances: {},
-    lost: [],
-    contracts: {},
-    jobBook: false,
-    founder: null,
   };
   return await findWallets(folder, deployment, given);
 }

@@ -13,10 +13,9 @@ const RPC_URLS = "RPC_URLS=https://eth.example/v2/{key},https://other.example";
 const CONTRACT_ADDRESS = `CONTRACT_ADDRESS=0x${"5f".repeat(20)}`;
 const release = ["--release", "1.0.0"];
 const folder = sharedFolder();
-let written: string;
+const written = join(folder, "app-compose.json");
 
 beforeAll(async () => {
-  written = join(folder, "app-compose.json");
   const composeFile = await readFile("compose/dstack.yaml", "utf8");
   const template = Buffer.from(templateOf(composeFile, `x/y@${digest}`));
   const recorded = { ...releaseOf("1.0.0"), templateHash: composeHashOf(template) };

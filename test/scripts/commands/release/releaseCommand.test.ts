@@ -13,10 +13,9 @@ import { digest, releaseOf } from "./samples.ts";
 const version = ["--version", "1.0.0"];
 const image = ["--image", `x/y@${digest}`];
 const folder = sharedFolder();
-let record: string;
+const record = join(folder, "releases.json");
 
 beforeAll(async () => {
-  record = join(folder, "releases.json");
   await writeFile(record, JSON.stringify([releaseOf("1.0.0")]));
 });
 

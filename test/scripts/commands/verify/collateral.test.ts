@@ -1,5 +1,5 @@
 /** Members serve collateral for one another. It is genuine, but each may choose an old version. */
-import { beforeAll, expect, test } from "vitest";
+import { expect, test } from "vitest";
 import type { Collateral } from "../../../../node/src/tee/collateral/collateral.ts";
 import { fetchCollateral } from "../../../../node/src/tee/collateral/pccs.ts";
 import { readRoot } from "../../../../node/src/tee/quote/chainOfTrust.ts";
@@ -7,15 +7,11 @@ import { type Model, readPck } from "../../../../node/src/tee/quote/pck.ts";
 import { parseQuote } from "../../../../node/src/tee/quote/quote.ts";
 import { collateralSource } from "../../../../scripts/commands/verify/collateral.ts";
 import type { CollateralFault } from "../../../../simulator/src/faults.ts";
-import type { Pki } from "../../../../simulator/src/pki/pki.ts";
 import { hierarchy, model, quoteOf, startPccs } from "../../../node/tee/development.ts";
 import { faultOf } from "../../../support/faults.ts";
 
 const weekMs = 7 * 86_400_000;
-let pki: Pki;
-beforeAll(async () => {
-  pki = await hierarchy();
-});
+const pki = await hierarchy();
 
 async function issued(agoMs: number, faults: readonly CollateralFault[], of: Model = model) {
   const { state, url } = await startPccs(pki);

@@ -1,7 +1,7 @@
 /** A proxy at the address that the contract has for a node. It relays requests, or answers them itself. */
 import { once } from "node:events";
 import { createServer, type ServerResponse } from "node:http";
-import { freePort } from "../../../support/processes.ts";
+import { portOf } from "../../../support/servers.ts";
 
 /** @returns an answer that replaces the node's; null to relay the node's answer */
 export type Lie = (
@@ -37,12 +37,9 @@ export async function startNodeProxy(node: string): Promise<NodeProxy> {
     }
   }
 
-  server.listen(await freePort(), "127.0.0.1");
-  await once(server, "listening");
-  const address = server.address();
-  const port = typeof address === "object" && address !== null ? address.port : 0;
+  await once(server.listen(0, "127.0.0.1"), "listening");
   return {
-    url: `http://127.0.0.1:${port}`,
+    url: `http://127.0.0.1:${portOf(server)}`,
     lie(changed) {
       how = changed;
     },

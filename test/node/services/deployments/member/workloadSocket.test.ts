@@ -38,9 +38,7 @@ beforeEach(async () => {
     },
   };
   const door = await openWorkloadSocket(join(folder, "7-0"), at, asker);
-  return async () => {
-    await door.close();
-  };
+  return () => door.close();
 });
 
 function call(): Socket {

@@ -1,0 +1,57 @@
+/** What the membership contract expects to be signed, written without any of the node's code. */
+import { secp256k1 } from "@noble/curves/secp256k1";
+import { keccak_256 } from "@noble/hashes/sha3";
+import { bytesToHex, concatBytes, utf8ToBytes } from "@noble/hashes/utils";
+import { type Hex, toHex } from "viem";
+
+export const signedTypes = {
+  NoConfidence: [
+    { name: "mandate", type: "uint64" },
+    { name: "leader", type: "address" },
+    { name: "successor", type: "uint8" },
+    { name: "deadline", type: "uint64" },
+  ],
+  Removal: [
+    { name: "mandate", type: "uint64" },
+    { name: "member", type: "address" },
+    { name: "deadline", type: "uint64" },
+  ],
+  Checkpoint: [
+    { name: "beginning", type: "bytes32" },
+    { name: "index", type: "uint64" },
+    { name: "logRoot", type: "bytes32" },
+    { name: "stateHash", type: "bytes32" },
+  ],
+} as const;
+
+/** The chain of two signatures, signed and encoded as dstack's KMS and guest agent do. */
+export function keyProofOf(given: {
+  readonly kmsKey: Uint8Array;
+  readonly appKey: Uint8Array;
+  readonly appId: Uint8Array;
+  readonly instanceId: Uint8Array;
+  /** Uncompressed. */
+  readonly nodePublicKey: Uint8Array;
+}) {
+  const { kmsKey, appKey, appId, instanceId, nodePublicKey } = given;
+  const compressed = secp256k1.ProjectivePoint.fromHex(nodePublicKey).toRawBytes(true);
+  const purpose = `cluster-node:${bytesToHex(instanceId)}`;
+  const nodeMessage = utf8ToBytes(`${purpose}:${bytesToHex(compressed)}`);
+  const kmsMessage = concatBytes(
+    utf8ToBytes("dstack-kms-issued:"),
+    appId,
+    secp256k1.getPublicKey(appKey, true),
+  );
+  return {
+    derivedPublicKey: toHex(nodePublicKey.slice(1)),
+    appPublicKey: toHex(secp256k1.getPublicKey(appKey, false).slice(1)),
+    appSignature: signatureOf(appKey, nodeMessage),
+    kmsSignature: signatureOf(kmsKey, kmsMessage),
+  };
+}
+
+/** r, s and v (0 or 1), for the raw Keccak hash of the message. */
+function signatureOf(key: Uint8Array, message: Uint8Array): Hex {
+  const signature = secp256k1.sign(keccak_256(message), key, { lowS: true });
+  return toHex(concatBytes(signature.toCompactRawBytes(), Uint8Array.of(signature.recovery)));
+}
