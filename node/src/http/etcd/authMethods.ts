@@ -1,4 +1,5 @@
 /** etcd's calls about users, roles and permissions. */
+
 import { EtcdError } from "../../commands/etcd/errors.ts";
 import type { Message } from "../../commands/etcd/message.ts";
 import {
@@ -16,6 +17,7 @@ import type { EtcdCommand } from "../../commands/etcd/storeHandlers.ts";
 import { type Bytes, startingWith } from "../../store/bytes.ts";
 import { visitKeys } from "../../store/keyspace.ts";
 import type { Moment, Store } from "../../store/store.ts";
+import { toUtf8 } from "../../store/utf8.ts";
 import { type Call, readWithRights } from "./context.ts";
 import { command, type Headed, type Method, method } from "./method.ts";
 import { type Credentials, hashGiven } from "./passwords.ts";
@@ -66,7 +68,8 @@ function namesIn({ store, at }: Parts, prefix: Bytes): readonly string[] {
   visitKeys(store.system, startingWith(prefix), at.system, ({ key }) => {
     return names.push(JSON.parse(key.slice(prefix.length)) as string) > 0;
   });
-  return names;
+  // As etcd has them. The keys are in the order of the names' JSON.
+  return names.sort((a, b) => (toUtf8(a) < toUtf8(b) ? -1 : 1));
 }
 
 export const authMethods: Readonly<Record<string, Method>> = {

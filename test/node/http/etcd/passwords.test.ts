@@ -1,4 +1,4 @@
-/** Signing in while others guess passwords. */
+/** Users, and signing in while others guess passwords. */
 import { expect, test } from "vitest";
 import { client } from "./client.ts";
 
@@ -44,4 +44,15 @@ test("a stranger has no passwords hashed, and nobody very long ones", async () =
   const added = ask("etcdserverpb.Auth/UserAdd", { name: "eve", password: "x".repeat(2_000) });
   await expect(added).rejects.toThrow("user name is empty");
   await expect(signIn("root", "x".repeat(2_000))).rejects.toThrow("request is too large");
+});
+
+test("users and roles are listed in the order of their bytes, as etcd lists them", async () => {
+  const { ask } = client();
+  const names = ["a", "a b", "anna", "ä b", "\uff21", "😀"];
+  for (const name of names.toReversed()) {
+    await ask("etcdserverpb.Auth/RoleAdd", { name });
+    await ask("etcdserverpb.Auth/UserAdd", { name, password: "secret" });
+  }
+  expect(await ask("etcdserverpb.Auth/RoleList", {})).toMatchObject({ roles: names });
+  expect(await ask("etcdserverpb.Auth/UserList", {})).toMatchObject({ users: names });
 });
