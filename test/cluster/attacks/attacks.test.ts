@@ -16,7 +16,7 @@ import * as wire from "./wire.ts";
 let arena: Arena;
 
 beforeAll(async () => {
-  arena = await startArena(20_000);
+  arena = await startArena();
   await increment(arena.url(0));
 });
 afterAll(() => arena?.stop(), 60_000);

@@ -19,7 +19,7 @@ type Environment = Readonly<Record<string, string>>;
 
 let arena: Arena;
 beforeAll(async () => {
-  arena = await startArena(27_600);
+  arena = await startArena();
   await increment(arena.url(0));
 });
 afterAll(() => arena?.stop(), 60_000);

@@ -11,7 +11,11 @@ import type { Cluster } from "../../../../scripts/testbed/cluster/handle.ts";
 import { startCluster } from "../../../../scripts/testbed/cluster/launch.ts";
 import { guestSocket } from "../../../../scripts/testbed/cluster/layout.ts";
 import { rpcUrlOf } from "../../../../scripts/testbed/cluster/node.ts";
-import { nodePortsOf, pccsPortOf } from "../../../../scripts/testbed/cluster/ports.ts";
+import {
+  findBasePort,
+  nodePortsOf,
+  pccsPortOf,
+} from "../../../../scripts/testbed/cluster/ports.ts";
 import { readRecord } from "../../../../scripts/testbed/cluster/record.ts";
 import { type Counter, getJson, increment, type Status } from "../../../support/clients.ts";
 import {
@@ -41,7 +45,8 @@ const nodeEnvironment = {
   CALL_MS_MAX: "4000",
 };
 
-export async function startArena(basePort: number) {
+export async function startArena() {
+  const basePort = await findBasePort(3);
   const dataDir = await mkdtemp(join(tmpdir(), "dstack-cluster-"));
   const peerPort = (position: number) => nodePortsOf(basePort, position + 1).peer;
   const pccsUrl = `http://127.0.0.1:${pccsPortOf(basePort)}`;
