@@ -70,10 +70,13 @@ export default defineConfig({
         ...native,
         exclude: isolated,
         isolate: false,
-        setupFiles: ["test/support/leaveNothing.ts"],
+        setupFiles: ["test/support/seed.ts", "test/support/leaveNothing.ts"],
       }),
       // Between the others they would end the workers that those share.
-      define("unit-isolated", isolated, 300_000, { sequence: { groupOrder: 1 } }),
+      define("unit-isolated", isolated, 300_000, {
+        sequence: { groupOrder: 1 },
+        setupFiles: ["test/support/seed.ts"],
+      }),
       // These two run beside containers and clusters, which have the processor first.
       define("fuzz", ["test/fuzz/**/*.test.ts"], 600_000 * Number(fuzzRuns || 1), cached),
       define("simulation", ["test/simulation/**/*.test.ts"], 1_800_000, {

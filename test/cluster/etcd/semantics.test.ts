@@ -11,6 +11,7 @@ import type { Cluster } from "../../../scripts/testbed/cluster/handle.ts";
 import { startCluster } from "../../../scripts/testbed/cluster/launch.ts";
 import { findBasePort } from "../../../scripts/testbed/cluster/ports.ts";
 import { getJson, type Status } from "../../support/clients.ts";
+import { seed } from "../../support/seed.ts";
 import { anyCall, type Call } from "./calls.ts";
 
 const callCount = 600;
@@ -61,7 +62,6 @@ async function ask(url: string, [path, body]: Call) {
 test.skipIf(etcdProgram() === null)("every answer is etcd's own", async () => {
   const { leader } = await getJson<Status>(`${cluster.nodes[0]?.url}/status`);
   const theirs = new URL(etcd?.write(await etcd.leader()).url ?? "").origin;
-  const seed = Date.now();
   // Comes last, because such a lease ends after two seconds: earlier, each cluster would end it between other calls.
   const shortLease: Call = ["lease/grant", { ID: "77", TTL: "-1" }];
   const calls = [...fc.sample(anyCall, { numRuns: callCount, seed }), shortLease];

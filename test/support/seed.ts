@@ -1,0 +1,16 @@
+/**
+ * The seed of all tests with random inputs. `FUZZ_SEED` repeats a run; without it each run has a new one. `.ci/run`
+ * derives it from the sources, so that one commit gets the same inputs on every machine.
+ */
+import fc from "fast-check";
+
+export const seed = readWholeNumber("FUZZ_SEED", Math.floor(Math.random() * 2 ** 31));
+fc.configureGlobal({ seed });
+
+export function readWholeNumber(name: string, otherwise: number): number {
+  const given = process.env[name];
+  if (given === undefined || given === "") return otherwise;
+  const value = Number(given);
+  if (Number.isSafeInteger(value) && value >= 1) return value;
+  throw new Error(`${name}: expected a whole number from 1, got ${JSON.stringify(given)}`);
+}
