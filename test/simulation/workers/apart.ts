@@ -8,6 +8,13 @@ import { compileCacheEnvironment } from "../../../scripts/lib/compileCache.ts";
 /** Maximum number of processes at a time: each takes up to a gigabyte of memory. */
 export const processCount = Math.min(availableParallelism(), 2);
 
+/** Searches make many short-lived objects, and keep all processors busy: further threads would only add work. */
+export const searchFlags = [
+  "--single-threaded-gc",
+  "--min-semi-space-size=32",
+  "--max-semi-space-size=32",
+];
+
 /**
  * Runs a script with one argument, and reads the JSON that it prints.
  *
@@ -22,7 +29,7 @@ export function createRunApart<Result>(script: URL): RunApart<Result> {
     if (free > 0) free -= 1;
     else await new Promise<void>((resolve) => waiting.push(resolve));
     try {
-      const command = [fileURLToPath(script), argument];
+      const command = [...searchFlags, fileURLToPath(script), argument];
       const { stdout } = await promisify(execFile)(process.execPath, command, {
         env: { ...process.env, ...compileCacheEnvironment },
       });

@@ -2,6 +2,7 @@
 import { fork } from "node:child_process";
 import { availableParallelism } from "node:os";
 import { compileCacheEnvironment } from "../../../scripts/lib/compileCache.ts";
+import { searchFlags } from "./apart.ts";
 import type { Errand, Run } from "./errand.ts";
 import { type Totals, totalsOf } from "./totals.ts";
 
@@ -33,7 +34,7 @@ export async function runSeeds(
 
 function send(errand: Errand, isEnough: (run: Run) => boolean): Promise<void> {
   const worker = fork(new URL("./worker.ts", import.meta.url), [JSON.stringify(errand)], {
-    execArgv: [],
+    execArgv: searchFlags,
     env: { ...process.env, ...compileCacheEnvironment },
   });
   let dismissed = false;
