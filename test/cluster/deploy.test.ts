@@ -2,22 +2,21 @@
  * From a release to three members on dstack, command by command, as in docs/dstack.md. The chain, the contracts, the
  * nodes and all commands are real. A simulator replaces the machines, and our own contract replaces dstack's KMS.
  */
-import { execFile } from "node:child_process";
+
 import { appendFile, mkdtemp, readdir, readFile, rm, stat } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { promisify } from "node:util";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { recordMadeUp } from "../../scripts/commands/deploy/rehearse.ts";
 import { composeHashOf } from "../../scripts/commands/release/composeHash.ts";
 import { get } from "../../scripts/lib/get.ts";
 import { type Anvil, startAnvil } from "../support/anvil.ts";
+import { attempt } from "../support/commandLine.ts";
 import { deployKms, type Kms } from "../support/kms.ts";
 import { type Simulator, startSimulator } from "../support/simulator.ts";
 import { type Machines, startMachines } from "./deployment/machines.ts";
 import { importKeystore, type Keystore } from "./deployment/operator.ts";
 
-const execute = promisify(execFile);
 const patience = { timeout: 60_000, interval: 100 };
 let folder: string;
 let deployment: string;
@@ -69,15 +68,8 @@ async function statusOf(name: string): Promise<Status> {
 
 const run = (...args: readonly string[]) => runWith({ ETH_RPC_URL: anvil.url }, ...args);
 
-async function runWith(environment: Readonly<Record<string, string>>, ...args: readonly string[]) {
-  const env = { ...process.env, ...environment };
-  return await execute(process.execPath, ["scripts/main.ts", ...args], { env }).then(
-    ({ stdout, stderr }) => ({ code: 0, stdout, stderr }),
-    ({ code, stdout, stderr }: { code: number; stdout: string; stderr: string }) => {
-      return { code, stdout, stderr };
-    },
-  );
-}
+const runWith = (environment: Readonly<Record<string, string>>, ...args: readonly string[]) =>
+  attempt(args, environment);
 
 test("a rehearsal needs neither chain, KMS nor release, and leaves every file to look at", async () => {
   const dir = join(folder, "tried");

@@ -1,7 +1,6 @@
 /** A cluster whose deployments are controlled by an account on its chain. */
-import { execFile } from "node:child_process";
+
 import { join } from "node:path";
-import { promisify } from "node:util";
 import * as AbiFunction from "ox/AbiFunction";
 import { expect, test } from "vitest";
 import { deploymentBookAbi } from "../../node/src/chain/abi/deploymentBook.abi.ts";
@@ -11,11 +10,9 @@ import type { ChainEvent } from "../../node/src/services/events/handlers.ts";
 import { openOutbox } from "../../scripts/testbed/chain/outbox.ts";
 import { freePlace, startArgs } from "../scripts/commands/start/command.ts";
 import { getJson } from "../support/clients.ts";
+import { answerOf } from "../support/commandLine.ts";
 
-async function run(...args: readonly string[]): Promise<Record<string, string>> {
-  const command = ["scripts/main.ts", ...args, "--json"];
-  return JSON.parse((await promisify(execFile)(process.execPath, command)).stdout);
-}
+const run = (...args: readonly string[]) => answerOf<Record<string, string>>(args);
 
 test("what the book's owner deploys, scales and removes comes to the members in that order", async () => {
   const place = await freePlace(1);

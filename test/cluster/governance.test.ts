@@ -1,6 +1,3 @@
-/** From a stake through a vote and a delay to a parameter that running members follow. */
-import { execFile } from "node:child_process";
-import { promisify } from "node:util";
 import { expect, test } from "vitest";
 import { rpcEndpoint } from "../../node/src/chain/endpoints/rpc.ts";
 import { main as governanceCommand } from "../../scripts/commands/governance/main.ts";
@@ -12,17 +9,16 @@ import { openOutbox } from "../../scripts/testbed/chain/outbox.ts";
 import { freePlace, runScript, startArgs } from "../scripts/commands/start/command.ts";
 import { startAnvil } from "../support/anvil.ts";
 import { getJson, type Status } from "../support/clients.ts";
+import { answerOf } from "../support/commandLine.ts";
 
 type Answer = Readonly<Record<string, string>>;
 const ether = 10n ** 18n;
 const soon = { timeout: 60_000, interval: 200 };
 
-async function run(...args: readonly string[]): Promise<Answer> {
-  const command = ["scripts/main.ts", ...args, "--json"];
+function run(...args: readonly string[]): Promise<Answer> {
   // Longer than this test: a member with its own setting would not replace a leader here. A node leaves by the next
   // checkpoint.
-  const env = { ...process.env, SUSPECT_AFTER_MS: "600000", CHECKPOINT_MS: "200" };
-  return JSON.parse((await promisify(execFile)(process.execPath, command, { env })).stdout);
+  return answerOf(args, { SUSPECT_AFTER_MS: "600000", CHECKPOINT_MS: "200" });
 }
 
 /** A cluster whose members follow its governance contract from the start. */

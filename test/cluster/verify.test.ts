@@ -1,6 +1,5 @@
 /** A real cluster, checked from outside. The third member is reached through a proxy that can lie. */
 
-import { execFile } from "node:child_process";
 import { rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, expect, test } from "vitest";
@@ -11,6 +10,7 @@ import { startNodeProxy } from "../scripts/commands/verify/nodeProxy.ts";
 import { type Document, type Finding, type Member, run } from "../scripts/commands/verify/run.ts";
 import { increment } from "../support/clients.ts";
 import { useCluster } from "../support/cluster.ts";
+import { succeed } from "../support/commandLine.ts";
 import { startRpcProxy } from "../support/rpcProxy.ts";
 import { startSimulator } from "../support/simulator.ts";
 
@@ -88,13 +88,14 @@ test("every member passes every check, under the root that the caller trusts", a
 const contract = () => cluster.deployment.contract.toLowerCase();
 
 test("the command prints a line a member, and ends with 0", async () => {
-  const command = ["scripts/main.ts", "verify", contract(), "--data-dir", dataDir, "--root", "dev"];
-  const output = await new Promise<string>((resolve, reject) => {
-    execFile(process.execPath, command, (error, stdout, stderr) => {
-      if (error === null) resolve(stdout);
-      else reject(new Error(`exit code ${error.code}: ${stdout}${stderr}`));
-    });
-  });
+  const { stdout: output } = await succeed([
+    "verify",
+    contract(),
+    "--data-dir",
+    dataDir,
+    "--root",
+    "dev",
+  ]);
   expect(output).toMatch(/^root +"Simulated SGX Root CA": not Intel's, /m);
   expect(
     output.match(/^slot \d \(node\d\)(, leader)?: 0x[0-9a-f]{40} at http:.*: ok$/gm),

@@ -1,8 +1,7 @@
-import { execFile } from "node:child_process";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { promisify } from "node:util";
 import { afterAll, beforeAll, expect, test } from "vitest";
+import { succeed } from "../support/commandLine.ts";
 import { docker, openProject, type Project } from "./project.ts";
 
 const services = ["node1", "node2", "node3"] as const;
@@ -24,11 +23,8 @@ test("a cluster of containers counts at every node", async () => {
 
 test("its members are verified from here, though it publishes neither chain nor root", async () => {
   const nowhere = ["--data-dir", join(tmpdir(), "no-cluster-here")];
-  const args = ["scripts/main.ts", "verify", "--root", "dev", "--json", ...nowhere];
-  const verify = (name: string) =>
-    promisify(execFile)(process.execPath, args, {
-      env: { ...process.env, COMPOSE_PROJECT_NAME: name },
-    });
+  const args = ["verify", "--root", "dev", "--json", ...nowhere];
+  const verify = (name: string) => succeed(args, { COMPOSE_PROJECT_NAME: name });
   await expect(verify("another")).rejects.toThrow("COMPOSE_PROJECT_NAME");
   const { stdout } = await verify(project.name);
   expect(JSON.parse(stdout)).toMatchObject({ verified: true, passing: 3 });

@@ -1,6 +1,7 @@
 /** Finds the programs that a local cluster runs, before anything starts. */
 import { accessSync, constants } from "node:fs";
 import { fileURLToPath } from "node:url";
+import { bundleOf } from "../../lib/bundles.ts";
 import { StartError } from "../../lib/failure.ts";
 import { fetchedFoundryProgram } from "../../lib/foundry.ts";
 
@@ -28,8 +29,8 @@ export async function findPrograms(anvilOverride: string | undefined): Promise<P
         ? await fetchedFoundryProgram("anvil")
         : executable(anvilOverride, "ANVIL"),
     node: process.execPath,
-    simulatorMain: readable(simulatorMain),
-    nodeMain: readable(nodeMain),
+    simulatorMain: bundleOf("simulator/src/main.ts") ?? readable(simulatorMain),
+    nodeMain: bundleOf("node/src/main.ts") ?? readable(nodeMain),
   };
 }
 

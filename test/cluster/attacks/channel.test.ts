@@ -14,6 +14,7 @@ import { findBasePort } from "../../../scripts/testbed/cluster/ports.ts";
 import { type Document, type Member, run } from "../../scripts/commands/verify/run.ts";
 import { increment as incrementAt } from "../../support/clients.ts";
 import { useCluster } from "../../support/cluster.ts";
+import { program } from "../../support/commandLine.ts";
 import { startClientProxy } from "./clientProxy.ts";
 import { patience } from "./kit/patience.ts";
 
@@ -141,7 +142,7 @@ test("a call that was recorded cannot be made again", async () => {
 test("`connect` leads programs past such a host, also once members have new keys", async () => {
   const port = basePort + 900;
   const options = ["--root", "dev", "--data-dir", cluster.layout.dataDir, "--port", `${port}`];
-  const tunnel = spawn(process.execPath, ["scripts/main.ts", "connect", ...options]);
+  const tunnel = spawn(process.execPath, [program, "connect", ...options]);
   onTestFinished(() => void tunnel.kill());
   await once(tunnel.stdout, "data");
   between.behave({ relayed: 0, change: () => "a lie" });

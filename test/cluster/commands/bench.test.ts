@@ -1,7 +1,7 @@
-import { spawn } from "node:child_process";
 import { readFileSync, rmSync } from "node:fs";
 import { expect, test } from "vitest";
 import { ownersAreKnown } from "../../../scripts/testbed/network/owner.ts";
+import { attempt } from "../../support/commandLine.ts";
 
 test("a short run measures every load, a failover and the members", async () => {
   const { code, output } = await bench(
@@ -86,26 +86,14 @@ test.each([
 });
 
 test("without etcd it says how to get one, before anything starts", async () => {
-  const { code, output } = await bench("--vs-etcd", { PATH: "/nowhere" });
+  const { code, stdout, stderr } = await attempt(["bench", "--vs-etcd"], { PATH: "/nowhere" });
+  const output = stdout + stderr;
   expect(output).toContain("apt-get install --no-install-recommends etcd-server");
   expect(output).not.toContain("anvil answers");
   expect(code).toBe(1);
 });
 
-type Environment = Readonly<Record<string, string>>;
-
-async function bench(
-  ...args: readonly (string | Environment)[]
-): Promise<{ readonly code: number | null; readonly output: string }> {
-  const options = args.filter((each) => typeof each === "string");
-  const env = Object.assign({}, process.env, ...args.filter((each) => typeof each !== "string"));
-  const child = spawn(process.execPath, ["scripts/main.ts", "bench", ...options], { env });
-  let output = "";
-  const collect = (chunk: Buffer) => {
-    output += chunk.toString();
-  };
-  child.stdout.on("data", collect);
-  child.stderr.on("data", collect);
-  const code = await new Promise<number | null>((resolve) => child.once("close", resolve));
-  return { code, output };
+async function bench(...options: readonly string[]) {
+  const { code, stdout, stderr } = await attempt(["bench", ...options]);
+  return { code, output: stdout + stderr };
 }

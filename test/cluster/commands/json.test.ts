@@ -1,13 +1,8 @@
-/** A script that knows of a cluster only what `--json` prints. */
-import { execFile } from "node:child_process";
-import { promisify } from "node:util";
 import { expect, test } from "vitest";
 import { freePlace, increment, startArgs } from "../../scripts/commands/start/command.ts";
+import { answerOf } from "../../support/commandLine.ts";
 
-async function run(...args: readonly string[]): Promise<Record<string, unknown>> {
-  const command = ["scripts/main.ts", ...args, "--json"];
-  return JSON.parse((await promisify(execFile)(process.execPath, command)).stdout);
-}
+const run = (...args: readonly string[]) => answerOf<Record<string, unknown>>(args);
 
 test("each command tells what the next one needs", async () => {
   const place = await freePlace();

@@ -1,4 +1,5 @@
 /** A workload gets its own prefix only by its quote: from the entry on the chain to the store's keys. */
+
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { readFile } from "node:fs/promises";
@@ -16,6 +17,7 @@ import { guestSocket } from "../../../scripts/testbed/cluster/layout.ts";
 import { readRecord } from "../../../scripts/testbed/cluster/record.ts";
 import type { Identity } from "../../support/authority.ts";
 import { useCluster } from "../../support/cluster.ts";
+import { program } from "../../support/commandLine.ts";
 
 const base64 = (text: string) => Buffer.from(text).toString("base64");
 const patience = { timeout: 30_000, interval: 200 };
@@ -97,7 +99,7 @@ test("a worker that is such a workload is verified by its quote, while that is s
   );
   const shown = ["--cert", files[0] ?? "", "--key", files[1] ?? ""];
   const options = ["--root", "dev", "--data-dir", cluster.layout.dataDir, "--port", port, ...shown];
-  const tunnel = spawn(process.execPath, ["scripts/main.ts", "connect", ...options]);
+  const tunnel = spawn(process.execPath, [program, "connect", ...options]);
   onTestFinished(() => void tunnel.kill());
   await once(tunnel.stdout, "data");
 

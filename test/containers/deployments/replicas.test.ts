@@ -1,4 +1,5 @@
 /** Replicas start, are replaced and end as requested, whatever else happens around them. */
+
 import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
 import { readdir } from "node:fs/promises";
@@ -7,6 +8,7 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { openFront } from "../../../scripts/commands/deployment/forward.ts";
+import { program } from "../../support/commandLine.ts";
 import { docker } from "../project.ts";
 import {
   buildImage,
@@ -208,7 +210,7 @@ test("an entrypoint replaces the image's, and programs run only in the folders t
 });
 
 const commandLine = (...args: readonly string[]) => [
-  "scripts/main.ts",
+  program,
   ...args,
   "--url",
   members.cluster.nodes[0]?.url ?? "",

@@ -1,4 +1,5 @@
 /** The commands as a person runs them, each cluster with its own data directory. */
+
 import { type ChildProcess, spawn } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { createServer } from "node:net";
@@ -10,6 +11,7 @@ import { becomes } from "../../../../scripts/lib/wait.ts";
 import { layoutOf } from "../../../../scripts/testbed/cluster/layout.ts";
 import { findBasePort } from "../../../../scripts/testbed/cluster/ports.ts";
 import { readRecord } from "../../../../scripts/testbed/cluster/record.ts";
+import { program } from "../../../support/commandLine.ts";
 import { temporaryDir } from "../../lib/program.ts";
 
 export type Script = "start" | "stop" | "join" | "leave" | "fault" | "soak";
@@ -40,7 +42,7 @@ export function launchScript(
   args: readonly string[],
   env: Readonly<Record<string, string>> = {},
 ): Running {
-  const child = spawn(process.execPath, ["scripts/main.ts", name, ...args], {
+  const child = spawn(process.execPath, [program, name, ...args], {
     env: { ...process.env, ...env },
     stdio: ["ignore", "pipe", "pipe"],
   });

@@ -1,0 +1,78 @@
+/**
+ * Runs tests with bundled programs: `node scripts/build/bundled.ts vitest run --project cluster`.
+ *
+ * The cluster tests start some thousand processes, and each would spend a third of its start on finding and loading
+ * modules. Without this wrapper the tests run the sources, as `npm start` does. Images and the package are not bundled.
+ */
+import { spawnSync } from "node:child_process";
+import { renameSync, writeFileSync } from "node:fs";
+import { dirname, join, relative, resolve } from "node:path";
+import { pathToFileURL } from "node:url";
+import { rolldown } from "rolldown";
+import { makeFolder } from "../../node/src/folder.ts";
+import { bundleName } from "../lib/bundles.ts";
+
+const root = join(import.meta.dirname, "../..");
+/** Always the same folder, so that the code that Node.js has compiled stays of use. */
+const folder = join(root, "node_modules/.cache/bundles");
+const programs = [
+  "node/src/main.ts",
+  "node/src/tee/quote/forkedAside.ts",
+  "node/src/tee/quote/quoteSignaturesMain.ts",
+  "simulator/src/main.ts",
+  "scripts/main.ts",
+];
+
+/** Each program is built alone: it would otherwise load what it shares with others in many small pieces. */
+async function bundle(program: string): Promise<void> {
+  const build = await rolldown({
+    cwd: root,
+    input: program,
+    platform: "node",
+    // `sim` changes the core's sources as it loads them. `pg` names a package that is not installed.
+    external: [/\/test\/simulation\//, "pg-native"],
+    makeAbsoluteExternalsRelative: false,
+    checks: { ineffectiveDynamicImport: false, pluginTimings: false },
+    plugins: [{ name: "places", transform: { filter: { code: "import.meta" }, handler: place } }],
+  });
+  const { output } = await build.generate({
+    entryFileNames: bundleName(program),
+    chunkFileNames: "[name]-[hash].mjs",
+    comments: false,
+  });
+  await build.close();
+  for (const file of output) if (file.type === "chunk") replace(file.fileName, file.code);
+}
+
+/** A module finds its files beside its source, and a program that it starts as a bundle. */
+function place(code: string, path: string): string {
+  const urlOf = (file: string) => JSON.stringify(pathToFileURL(file).href);
+  const programUrl = (file: string) => {
+    const program = relative(root, file);
+    return urlOf(programs.includes(program) ? join(folder, bundleName(program)) : file);
+  };
+  return code
+    .replaceAll("fileURLToPath(import.meta.url)", `fileURLToPath(${programUrl(path)})`)
+    .replaceAll(/new URL\("([^"]+\.ts)", import\.meta\.url\)/g, (_, named: string) => {
+      return `new URL(${programUrl(resolve(dirname(path), named))})`;
+    })
+    .replaceAll("import.meta.url", urlOf(path))
+    .replaceAll("import.meta.dirname", JSON.stringify(dirname(path)))
+    .replaceAll("import.meta.main", "false");
+}
+
+/** Another run of tests may be reading the file. */
+function replace(name: string, code: string): void {
+  const fresh = join(folder, `${name}.${process.pid}`);
+  writeFileSync(fresh, code);
+  renameSync(fresh, join(folder, name));
+}
+
+const [command, ...args] = process.argv.slice(2);
+if (command === undefined) throw new Error("expected the command that runs the tests");
+await makeFolder(folder);
+for (const program of programs) await bundle(program);
+const env = { ...process.env, DSTACK_CLUSTER_BUNDLES: folder };
+const { status, error } = spawnSync(command, args, { stdio: "inherit", env });
+if (error !== undefined) throw error;
+process.exitCode = status ?? 1;

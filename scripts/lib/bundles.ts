@@ -1,0 +1,12 @@
+/** The bundles that `scripts/build/bundled.ts` builds for tests. They start sooner than the sources. */
+import { join } from "node:path";
+
+/** @param program its source, relative to the project's root */
+export const bundleName = (program: string): string =>
+  program.replaceAll("/", "-").replace(/\.ts$/, ".mjs");
+
+/** @returns null unless tests run with bundles */
+export function bundleOf(program: string): string | null {
+  const { DSTACK_CLUSTER_BUNDLES: folder } = process.env;
+  return folder === undefined ? null : join(folder, bundleName(program));
+}
