@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { chaosEnvironment } from "../../scripts/commands/chaos/main.ts";
 import { whileStill } from "../../scripts/testbed/breakable.ts";
-import { clonedMark } from "../../scripts/testbed/cluster/control/faults.ts";
+import { clonedMark, cloneName } from "../../scripts/testbed/cluster/control/faults.ts";
 import { serves, whyNotServing } from "../../scripts/testbed/cluster/node.ts";
 import { findBasePort, whileBuildingMs } from "../../scripts/testbed/cluster/ports.ts";
 import { stateOf } from "../../scripts/testbed/containers/containers.ts";
@@ -66,6 +66,9 @@ test("a second container of a member goes on from a copy of its disk, and ends f
   await whileStill(cluster, 1, () => cluster.clones.prepare(1));
   await cluster.clones.start(1);
   expect((await cluster.look()).nodes[0]?.marks).toEqual([clonedMark]);
+  // On a busy machine `start` returns before the clone answers.
+  const output = () => docker(["logs", `${projectName()}-${cloneName(1)}`]);
+  await expect.poll(output, { ...slow, timeout: 180_000 }).toContain("the disk was read");
   await cluster.clones.endAll();
   await cluster.nodes.start(1);
   expect((await cluster.look()).nodes[0]?.marks).toEqual([]);
@@ -123,11 +126,12 @@ test("the chain's container ends and goes on from its state", async () => {
   expect((await chain.mandates()).slice(0, mandates.length)).toEqual(mandates);
 });
 
-async function containerOf(service: string): Promise<string> {
+function projectName(): string {
   const file = readFileSync(join(dataDir, "cluster", "compose.json"), "utf8");
-  const { name } = JSON.parse(file) as { readonly name: string };
-  return openProject({ name }).containerOf(service);
+  return (JSON.parse(file) as { readonly name: string }).name;
 }
+
+const containerOf = (service: string) => openProject({ name: projectName() }).containerOf(service);
 
 async function statusOf(service: string): Promise<string> {
   return (await stateOf(await containerOf(service))).status;
