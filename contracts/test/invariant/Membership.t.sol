@@ -26,12 +26,32 @@ contract MembershipInvariants is StdAssertions, StdInvariant {
         excludeSelector(FuzzSelector({addr: address(handler), selectors: setUpOnly}));
     }
 
-    function invariant_mandateNeverFalls() public view {
+    /// @dev One test for all: forge makes the calls anew for each test, and they take the time.
+    /// forge-config: default.invariant.runs = 64
+    /// forge-config: deep.invariant.runs = 512
+    function invariant_allHold() public view {
+        mandateNeverFalls();
+        leaderIsAnActiveMember();
+        revokedMemberNeverTakesOffice();
+        rosterChangesOnlyWithTheMandate();
+        lookupsAgreeWithTheRoster();
+        slotsAscendAndNoneIsBothActiveAndPending();
+        quorumIsAMajorityAndTheRosterIsBounded();
+        nobodyVotesTwiceAndOnlyMembersDo();
+        quorumOfVotesEndsTheMandate();
+        beginningsOnlyGrowAndOnlyByColdStarts();
+        nobodyDepartsButByItsOwnItsHoldersOrAQuorumsWord();
+        noMemberIsRemovedThatIsNeitherDepartingNorRevoked();
+        anchorsGrow();
+        tokenInUseStaysWithItsHolder();
+    }
+
+    function mandateNeverFalls() private view {
         assertFalse(handler.mandateFell());
         assertEq(nft.mandate(), handler.lastMandate());
     }
 
-    function invariant_leaderIsAnActiveMember() public view {
+    function leaderIsAnActiveMember() private view {
         ClusterView memory cluster = nft.cluster();
         bool found = false;
         for (uint256 i = 0; i < cluster.members.length; ++i) {
@@ -40,15 +60,15 @@ contract MembershipInvariants is StdAssertions, StdInvariant {
         assertTrue(found);
     }
 
-    function invariant_revokedMemberNeverTakesOffice() public view {
+    function revokedMemberNeverTakesOffice() private view {
         assertFalse(handler.revokedMemberTookOffice());
     }
 
-    function invariant_rosterChangesOnlyWithTheMandate() public view {
+    function rosterChangesOnlyWithTheMandate() private view {
         assertFalse(handler.rosterChangedWithinMandate());
     }
 
-    function invariant_lookupsAgreeWithTheRoster() public view {
+    function lookupsAgreeWithTheRoster() private view {
         Member[] memory members = nft.cluster().members;
         for (uint256 i = 0; i < members.length; ++i) {
             assertLookups(
@@ -61,28 +81,28 @@ contract MembershipInvariants is StdAssertions, StdInvariant {
         }
     }
 
-    function invariant_slotsAscendAndNoneIsBothActiveAndPending() public view {
+    function slotsAscendAndNoneIsBothActiveAndPending() private view {
         Member[] memory members = nft.cluster().members;
         Member[] memory pending = nft.pending();
         uint256 taken = bitmapOf(members) ^ bitmapOf(pending);
         assertEq(taken, bitmapOf(members) | bitmapOf(pending));
     }
 
-    function invariant_quorumIsAMajorityAndTheRosterIsBounded() public view {
+    function quorumIsAMajorityAndTheRosterIsBounded() private view {
         uint256 memberCount = nft.cluster().members.length;
         assertEq(nft.quorum(), memberCount / 2 + 1);
         assertGt(memberCount, 0);
         assertLe(memberCount, nft.maxMembers());
     }
 
-    function invariant_nobodyVotesTwiceAndOnlyMembersDo() public view {
+    function nobodyVotesTwiceAndOnlyMembersDo() private view {
         uint64 mandate = nft.mandate();
         uint256 voters = nft.votersOf(mandate);
         assertEq(voters & ~bitmapOf(nft.cluster().members), 0);
         assertEq(countOf(voters), handler.votesCast(mandate));
     }
 
-    function invariant_quorumOfVotesEndsTheMandate() public view {
+    function quorumOfVotesEndsTheMandate() private view {
         Member[] memory members = nft.cluster().members;
         uint256 voters = nft.votersOf(nft.mandate());
         uint256 votes = 0;
@@ -92,24 +112,24 @@ contract MembershipInvariants is StdAssertions, StdInvariant {
         assertLt(votes, nft.quorum());
     }
 
-    function invariant_beginningsOnlyGrowAndOnlyByColdStarts() public view {
+    function beginningsOnlyGrowAndOnlyByColdStarts() private view {
         assertFalse(handler.beginningChanged());
         assertFalse(handler.beganWithoutColdStart());
     }
 
-    function invariant_nobodyDepartsButByItsOwnItsHoldersOrAQuorumsWord() public view {
+    function nobodyDepartsButByItsOwnItsHoldersOrAQuorumsWord() private view {
         assertFalse(handler.departedWithoutConsent());
     }
 
-    function invariant_noMemberIsRemovedThatIsNeitherDepartingNorRevoked() public view {
+    function noMemberIsRemovedThatIsNeitherDepartingNorRevoked() private view {
         assertFalse(handler.removedWithoutLeaving());
     }
 
-    function invariant_anchorsGrow() public view {
+    function anchorsGrow() private view {
         assertFalse(handler.anchorFell());
     }
 
-    function invariant_tokenInUseStaysWithItsHolder() public view {
+    function tokenInUseStaysWithItsHolder() private view {
         assertFalse(handler.tokenMovedInUse());
     }
 
