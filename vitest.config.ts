@@ -77,8 +77,8 @@ export default defineConfig({
         sequence: { groupOrder: 1 },
         setupFiles: ["test/support/seed.ts"],
       }),
-      // These two run beside containers and clusters, which have the processor first.
       define("fuzz", ["test/fuzz/**/*.test.ts"], 600_000 * Number(fuzzRuns || 1), cached),
+      // It runs beside the clusters, which have the processor first.
       define("simulation", ["test/simulation/**/*.test.ts"], 1_800_000, {
         ...cached,
         // As many as `apart.ts` lets run at a time: the others would only wait, and look slow.
