@@ -6,13 +6,12 @@
  *
  * Environment: LARGEST_CALLS_SECONDS, how long this continues after the first round (30).
  */
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
-import { afterAll, expect, test } from "vitest";
+
+import { expect, test } from "vitest";
 import { columns } from "../../scripts/lib/columns.ts";
 import { largestCalls } from "../../scripts/testbed/largestCalls/all.ts";
 import { useCluster } from "../support/cluster.ts";
+import { sharedFolder } from "../support/folders.ts";
 import { fillStore } from "./largestCalls/manyKeys.ts";
 import { type Measured, watchCluster, watchingPauses } from "./largestCalls/watched.ts";
 
@@ -21,8 +20,7 @@ const rowsShown = 40;
 const { LARGEST_CALLS_SECONDS: asked = "30" } = process.env;
 const seconds = Number(asked);
 
-const folder = mkdtempSync(join(tmpdir(), "dstack-pauses-"));
-afterAll(() => rmSync(folder, { recursive: true, force: true }));
+const folder = sharedFolder();
 const cluster = useCluster({ adaptNode: watchingPauses(folder) });
 
 test(

@@ -1,8 +1,5 @@
 /** A cluster of real processes. Members join and leave while clients use it. */
 
-import { mkdtemp, rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import * as AbiFunction from "ox/AbiFunction";
 import { expect, onTestFinished, test } from "vitest";
 import { membershipAbi } from "../../node/src/chain/abi/membership.abi.ts";
@@ -15,6 +12,7 @@ import { startCluster } from "../../scripts/testbed/cluster/launch.ts";
 import { findBasePort } from "../../scripts/testbed/cluster/ports.ts";
 import { readRecord } from "../../scripts/testbed/cluster/record.ts";
 import { type Counter, getJson, increment, type Load, startLoad } from "../support/clients.ts";
+import { temporaryFolder } from "../support/folders.ts";
 
 type Status = {
   readonly role: string;
@@ -32,12 +30,6 @@ const nodeEnvironment = { CHECKPOINT_MS: "200" };
 
 const statusAt = (url: string) => getJson<Status>(`${url}/status`);
 const counterAt = (url: string) => getJson<Counter>(`${url}/counter?consistency=linearizable`);
-
-async function temporaryDir(): Promise<string> {
-  const dataDir = await mkdtemp(join(tmpdir(), "dstack-cluster-"));
-  onTestFinished(() => rm(dataDir, { recursive: true, force: true }));
-  return dataDir;
-}
 
 /** Starts a cluster. It is stopped when the test ends, if not before. */
 async function start(
@@ -124,7 +116,7 @@ async function goesOnWithTheseMembers(
 }
 
 test("under load it grows to five and shrinks by two, the leader one of them, and loses nothing", async () => {
-  const dataDir = await temporaryDir();
+  const dataDir = temporaryFolder();
   const cluster = await start(dataDir, { nodeCount: 3 });
   // Clients also try nodes that have left. Those do not answer.
   const urls = [...urlsOf(cluster)];
@@ -157,7 +149,7 @@ test("under load it grows to five and shrinks by two, the leader one of them, an
 });
 
 test("a member that is dead for long is removed, and comes back as a new one", async () => {
-  const cluster = await start(await temporaryDir(), {
+  const cluster = await start(temporaryFolder(), {
     nodeCount: 3,
     nodeEnvironment: { REMOVE_AFTER_MS: "10000" },
   });
@@ -181,7 +173,7 @@ test("a member that is dead for long is removed, and comes back as a new one", a
 });
 
 test("a leave that would cost the others their quorum waits until it no longer does", async () => {
-  const dataDir = await temporaryDir();
+  const dataDir = temporaryFolder();
   const cluster = await start(dataDir, { nodeCount: 3, nodeEnvironment });
   await cluster.kill(1, "SIGKILL");
   const lines: string[] = [];
@@ -204,7 +196,7 @@ test("a leave that would cost the others their quorum waits until it no longer d
 });
 
 test("a node that ends before it is a member leaves its token to the next one", async () => {
-  const cluster = await start(await temporaryDir(), { nodeCount: 1, nodeEnvironment });
+  const cluster = await start(temporaryFolder(), { nodeCount: 1, nodeEnvironment });
   const tell = (line: string) => {
     if (line.includes("started at")) void cluster.kill(1, "SIGKILL");
   };
@@ -218,7 +210,7 @@ test("a node that ends before it is a member leaves its token to the next one", 
 });
 
 test("a departure under way goes on at the next start", async () => {
-  const dataDir = await temporaryDir();
+  const dataDir = temporaryFolder();
   const cluster = await start(dataDir, { nodeCount: 2, nodeEnvironment });
   await increment(urlOf(cluster, 1));
   await cluster.kill(1, "SIGKILL");
@@ -235,7 +227,7 @@ test("a departure under way goes on at the next start", async () => {
 });
 
 test("a stop in the middle of a departure costs the others nothing", async () => {
-  const dataDir = await temporaryDir();
+  const dataDir = temporaryFolder();
   const cluster = await start(dataDir, { nodeCount: 3 });
   const leaving = cluster.leave(2).catch(() => undefined);
   await expect.poll(async () => (await statusAt(urlOf(cluster, 0))).members, patience).toBe(2);
@@ -249,7 +241,7 @@ test("a stop in the middle of a departure costs the others nothing", async () =>
 });
 
 test("a start does not wait for a node whose token was revoked, and can forget it", async () => {
-  const dataDir = await temporaryDir();
+  const dataDir = temporaryFolder();
   const cluster = await start(dataDir, { nodeCount: 3 });
   await revokeTokenOf(cluster, 2);
   await expect.poll(async () => (await statusAt(urlOf(cluster, 0))).members, patience).toBe(2);

@@ -1,15 +1,16 @@
 /** The npm package as its users get it: packed, and installed into a folder that knows nothing of the clone. */
+
 import { execFile } from "node:child_process";
 import { existsSync } from "node:fs";
-import { mkdir, mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { mkdir, readFile, writeFile } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
 import { promisify } from "node:util";
-import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import { beforeAll, expect, onTestFinished, test } from "vitest";
 import { findBasePort } from "../../scripts/testbed/cluster/ports.ts";
+import { sharedFolder } from "../support/folders.ts";
 
 const execute = promisify(execFile);
-const folder = await mkdtemp(join(tmpdir(), "dstack-cluster-package-"));
+const folder = sharedFolder();
 const oldest = "20.20.2";
 const versions = [oldest, "22.24.0", "24.21.0"];
 const installMs = 900_000;
@@ -53,8 +54,6 @@ beforeAll(async () => {
   await write("tsconfig.json", JSON.stringify({ compilerOptions, include: ["*.ts"] }));
   await execute(process.execPath, ["node_modules/typescript/bin/tsc", "-p", folder]);
 }, installMs);
-
-afterAll(() => rm(folder, { recursive: true, force: true }));
 
 test.each(versions)(
   "with Node.js %s a cluster starts and counts, and has a service of one's own",

@@ -1,7 +1,5 @@
 /** What members report about their channels, while one member is cut off and after it is back. */
-import { mkdtemp, rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+
 import { expect, onTestFinished, test } from "vitest";
 import type { PeerStatus } from "../../node/src/runtime/service.ts";
 import { startCluster } from "../../scripts/testbed/cluster/launch.ts";
@@ -9,14 +7,14 @@ import { layoutOf } from "../../scripts/testbed/cluster/layout.ts";
 import { findBasePort } from "../../scripts/testbed/cluster/ports.ts";
 import { openLevers } from "../../scripts/testbed/network/levers.ts";
 import { getJson } from "../support/clients.ts";
+import { temporaryFolder } from "../support/folders.ts";
 
 const patience = { timeout: 60_000 };
 const up = { connected: true, roundTripMs: expect.any(Number), lastHeardMs: expect.any(Number) };
 const gone = { connected: false, roundTripMs: null, lastHeardMs: expect.any(Number) };
 
 test("a member that is cut off shows as not connected, with the age of its last word, until it is healed", async () => {
-  const dataDir = await mkdtemp(join(tmpdir(), "dstack-cluster-"));
-  onTestFinished(() => rm(dataDir, { recursive: true, force: true }));
+  const dataDir = temporaryFolder();
   const levers = await openLevers(layoutOf(dataDir), (line) => expect.unreachable(line));
   onTestFinished(() => levers.close());
   const basePort = await findBasePort(3);

@@ -22,11 +22,12 @@ import { checkKeysBy } from "../../scripts/commands/receipt/library.ts";
 import { attestationRoot, guestSocket } from "../../scripts/testbed/cluster/layout.ts";
 import { pccsPortOf } from "../../scripts/testbed/cluster/ports.ts";
 import { readRecord } from "../../scripts/testbed/cluster/record.ts";
+import { noBrowser } from "../support/browser.ts";
 import { getJson } from "../support/clients.ts";
 import { useCluster } from "../support/cluster.ts";
 import { runExample } from "../support/example.ts";
 import { isInMemory } from "../support/memory.ts";
-import { noBrowser, openPage } from "./browser.ts";
+import { openPage } from "./browser.ts";
 
 type Relay = {
   readonly member: string;

@@ -2,10 +2,10 @@
  * Updates a cluster of the last release, one node after the other, while clients write. That release's own launcher
  * starts it, so its contracts, guest agents and data are the released ones too. Its sources come from git's history.
  */
+
 import { execFileSync, spawnSync } from "node:child_process";
-import { mkdtemp, rm, symlink } from "node:fs/promises";
+import { symlink } from "node:fs/promises";
 import { createRequire } from "node:module";
-import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { createClient } from "../../node/client/index.ts";
@@ -16,6 +16,7 @@ import type { Cluster } from "../../scripts/testbed/cluster/handle.ts";
 import { startCluster } from "../../scripts/testbed/cluster/launch.ts";
 import { findBasePort } from "../../scripts/testbed/cluster/ports.ts";
 import { type Counter, getJson, increment, type Status, startLoad } from "../support/clients.ts";
+import { temporaryFolder } from "../support/folders.ts";
 
 const release = { commit: "e48c7c7e", version: "0.1.0" };
 const hasHistory = spawnSync("git", ["cat-file", "-e", release.commit]).status === 0;
@@ -26,8 +27,7 @@ type NodeStatus = Status & { readonly node: { readonly version: string } };
 
 test("nodes of the last release are replaced one by one under load, and nothing is lost", async (context) => {
   context.skip(!hasHistory, `needs commit ${release.commit}, which a clone with all history has`);
-  const folder = await mkdtemp(join(tmpdir(), "dstack-cluster-"));
-  onTestFinished(() => rm(folder, { recursive: true, force: true }));
+  const folder = temporaryFolder();
   const startReleased = await launcherOfRelease(folder);
   const updated = new Set<number>();
   const adaptNode: AdaptNode = (number, command) =>

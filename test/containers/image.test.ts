@@ -1,13 +1,14 @@
 /** Builds a release from one checkout, and again from another: the result depends only on the commit. */
+
 import { execFile } from "node:child_process";
-import { cp, mkdir, mkdtemp, readFile, rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { cp, mkdir, readFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { promisify } from "node:util";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { expect, test } from "vitest";
 import { z } from "zod";
 import { checkRelease } from "../../scripts/commands/release/check.ts";
 import { makeRelease } from "../../scripts/commands/release/make.ts";
+import { sharedFolder } from "../support/folders.ts";
 
 const execute = promisify(execFile);
 const root = join(import.meta.dirname, "../..");
@@ -22,13 +23,7 @@ const sources = [
   "simulator/src",
 ];
 const note = () => undefined;
-let folder: string;
-
-beforeAll(async () => {
-  folder = await mkdtemp(join(tmpdir(), "reproduced-"));
-});
-
-afterAll(async () => rm(folder, { recursive: true, force: true }));
+const folder = sharedFolder();
 
 /** Commits the present files as the only commit of a repository. */
 async function commitSources(repository: string): Promise<void> {

@@ -7,7 +7,7 @@ import { findBasePort } from "../../../scripts/testbed/cluster/ports.ts";
 import { readRecord } from "../../../scripts/testbed/cluster/record.ts";
 import { leaderIn, startedPlace } from "../../scripts/commands/fault/struck.ts";
 import { increment, runScript } from "../../scripts/commands/start/command.ts";
-import { temporaryDir } from "../../scripts/lib/program.ts";
+import { temporaryFolder } from "../../support/folders.ts";
 
 const basePort = await findBasePort(3);
 const urlOf = (number: number) => `http://127.0.0.1:${basePort + number - 1}`;
@@ -43,7 +43,7 @@ test("a cluster bears each fault in turn, shows it, and counts on", async () => 
 });
 
 test("where nothing runs, the way to start something is named", async () => {
-  const dataDir = join(await temporaryDir(), "data");
+  const dataDir = join(temporaryFolder(), "data");
   const { code, output } = await runScript("fault", ["--data-dir", dataDir, "kill", "leader"]);
   expect(output).toContain(`\`npx dstack-cluster start --data-dir ${dataDir}\``);
   expect(code).toBe(1);

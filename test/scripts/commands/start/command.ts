@@ -12,7 +12,7 @@ import { layoutOf } from "../../../../scripts/testbed/cluster/layout.ts";
 import { findBasePort } from "../../../../scripts/testbed/cluster/ports.ts";
 import { readRecord } from "../../../../scripts/testbed/cluster/record.ts";
 import { program } from "../../../support/commandLine.ts";
-import { temporaryDir } from "../../lib/program.ts";
+import { temporaryFolder } from "../../../support/folders.ts";
 
 export type Script = "start" | "stop" | "join" | "leave" | "fault" | "soak";
 export type Place = { readonly dataDir: string; readonly basePort: number };
@@ -25,7 +25,7 @@ export type Running = {
 
 /** A free data directory and free ports. When the test ends, the cluster there is stopped. */
 export async function freePlace(nodeCount = 3): Promise<Place> {
-  const dataDir = join(await temporaryDir(), "data");
+  const dataDir = join(temporaryFolder(), "data");
   onTestFinished(async () => {
     await runScript("stop", ["--data-dir", dataDir]);
   });
