@@ -1,0 +1,64 @@
+/** The core takes a member's vote at its word, so the runtime lets through only votes that the member has signed. */
+import { setImmediate as turn } from "node:timers/promises";
+import { describe, expect, test, vi } from "vitest";
+import type { NoConfidence, Removal } from "../../../node/src/consensus/message.ts";
+import { type MemberId, mandate } from "../../../node/src/consensus/state/ids.ts";
+import type { Calls } from "../../../node/src/runtime/calls/calls.ts";
+import { peerEventsFor } from "../../../node/src/runtime/channels.ts";
+import type { MemberOptions } from "../../../node/src/runtime/member.ts";
+import type { Runner } from "../../../node/src/runtime/runner.ts";
+import { recordingCount, recordingLog } from "../../support/recorders.ts";
+import { a, b, c, d } from "../consensus/boots.ts";
+import { rosterOfBoots, viewOf, voteOf } from "../consensus/support.ts";
+
+const view = viewOf(rosterOfBoots([a, b, c]), 5, a);
+
+/** What a node in mandate 5 does with a vote from B. */
+async function hear(vote: NoConfidence | Removal, signer: MemberId | null) {
+  const [input, refreshView] = [vi.fn(), vi.fn()];
+  const { count, counted } = recordingCount();
+  const runner = { input, replica: () => ({ view }) } as unknown as Runner;
+  const options: Partial<MemberOptions> = {
+    log: recordingLog().log,
+    count,
+    refreshView,
+    recoverVoter: async () => signer,
+  };
+  peerEventsFor(runner, {} as Calls, options as MemberOptions).message(b, vote);
+  await turn();
+  return { inputs: input.mock.calls.flat(), refreshes: refreshView.mock.calls.length, counted };
+}
+
+const dropped = { inputs: [], refreshes: 0, counted: [] };
+
+describe.each([
+  ["no confidence", (number: number, about = c) => voteOf(number, about, 100)],
+  [
+    "removal",
+    (number: number, { member } = c): Removal => {
+      return { kind: "removal", mandate: mandate(number), member, deadline: 100, signature: "0x" };
+    },
+  ],
+])("a vote of %s", (_, vote) => {
+  test("reaches the core with its sender's signature", async () => {
+    const { inputs } = await hear(vote(5), b.member);
+    expect(inputs).toEqual([{ kind: "received", from: b, message: vote(5) }]);
+  });
+
+  test("is refused and counted with another's signature, or a broken one", async () => {
+    const counted = [["peer_rejected_total", { reason: "vote-signature" }]];
+    for (const signer of [c.member, null]) {
+      expect(await hear(vote(5), signer)).toEqual({ ...dropped, counted });
+    }
+  });
+
+  test("is dropped if its mandate is over", async () => {
+    expect(await hear(vote(4), b.member)).toEqual(dropped);
+  });
+
+  test("has the contract read again if its mandate or member is not known yet", async () => {
+    for (const early of [vote(6), vote(5, d)]) {
+      expect(await hear(early, b.member)).toEqual({ ...dropped, refreshes: 1 });
+    }
+  });
+});
