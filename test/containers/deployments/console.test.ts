@@ -4,7 +4,7 @@
  * `PICTURE=docs/console-deployments.png` saves the picture for the README.
  */
 import type { Browser, Page } from "playwright-core";
-import { afterAll, beforeAll, beforeEach, expect, test } from "vitest";
+import { afterAll, beforeAll, beforeEach, expect, test, vi } from "vitest";
 import { launchBrowser, noBrowser, seriousIn } from "../../support/browser.ts";
 import { docker } from "../project.ts";
 import {
@@ -37,7 +37,12 @@ beforeAll(async () => {
   ]);
   page = await browser.newPage({ viewport: { width: 1_160, height: 800 } });
   page.setDefaultTimeout(patience.timeout);
-  await page.goto(`${members.cluster.nodes[0]?.url}/#deployments`);
+  // Chromium aborts waiting requests whenever the engine makes a network. A page that loses a script stays empty.
+  await vi.waitFor(async () => {
+    await page.goto("about:blank");
+    await page.goto(`${members.cluster.nodes[0]?.url}/#deployments`);
+    await page.getByRole("form", { name: "Deploy" }).waitFor({ timeout: 30_000 });
+  }, 300_000);
 });
 
 beforeEach(({ skip }) => skip(noBrowser !== null, noBrowser ?? ""));
