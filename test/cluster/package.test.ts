@@ -129,6 +129,8 @@ async function environmentWith(version: string): Promise<NodeJS.ProcessEnv> {
     PATH: [await nodeOf(version), ...outside].join(":"),
     XDG_CACHE_HOME: join(folder, "cache"),
     NODE_COMPILE_CACHE: undefined,
+    // The package must start its own nodes, not the bundles of the clone.
+    DSTACK_CLUSTER_BUNDLES: undefined,
   };
 }
 
