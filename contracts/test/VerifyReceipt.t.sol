@@ -14,14 +14,15 @@ contract VerifyReceiptTest is ClusterTest {
         bytes[] paths;
     }
 
-    string private json;
+    /// Has 13 entries. It is parsed once, because a fuzz test would do that in every run.
+    Log private largest;
     ReceiptVerifier private verifier;
 
     function setUp() public override {
         super.setUp();
         startCluster(3);
         verifier = new ReceiptVerifier(nft);
-        json = vm.readFile("contracts/test/vectors.json");
+        largest = logAt(6);
     }
 
     function test_acceptsEveryEntryOfLogsOfAllShapes() public {
@@ -50,7 +51,7 @@ contract VerifyReceiptTest is ClusterTest {
     }
 
     function testFuzz_refusesAnyOtherIndex(uint64 index, uint64 claimed) public {
-        Log memory log = logAt(6);
+        Log memory log = largest;
         anchorLog(log);
         index = uint64(bound(index, 1, 13));
         claimed = uint64(bound(claimed, 0, 20));
@@ -60,7 +61,7 @@ contract VerifyReceiptTest is ClusterTest {
     }
 
     function testFuzz_refusesAnyOtherEntry(uint64 index, bytes memory entry) public {
-        Log memory log = logAt(6);
+        Log memory log = largest;
         anchorLog(log);
         index = uint64(bound(index, 1, 13));
         (bytes32 prevHash, bytes memory genuine, bytes32[] memory path) = receipt(log, index);
@@ -72,7 +73,7 @@ contract VerifyReceiptTest is ClusterTest {
     function testFuzz_refusesAPathWithAnyNodeChanged(uint64 index, uint256 node, bytes32 other)
         public
     {
-        Log memory log = logAt(6);
+        Log memory log = largest;
         anchorLog(log);
         index = uint64(bound(index, 1, 13));
         (bytes32 prevHash, bytes memory entry, bytes32[] memory path) = receipt(log, index);
@@ -170,6 +171,7 @@ contract VerifyReceiptTest is ClusterTest {
     }
 
     function logAt(uint256 i) private view returns (Log memory log) {
+        string memory json = vm.readFile("contracts/test/vectors.json");
         string memory at = string.concat(".receipts[", vm.toString(i), "]");
         log.root = vm.parseJsonBytes32(json, string.concat(at, ".root"));
         log.entries = vm.parseJsonBytesArray(json, string.concat(at, ".entries"));

@@ -16,16 +16,15 @@ contract VerifyStateTest is ClusterTest {
     }
 
     uint256 private constant STATES = 5;
-    /// The index of the largest state, which has 40 keys.
-    uint256 private constant LARGEST = 4;
-    string private json;
+    /// Has 40 keys. It is parsed once, because a fuzz test would do that in every run.
+    State private largest;
     ReceiptVerifier private verifier;
 
     function setUp() public override {
         super.setUp();
         startCluster(3);
         verifier = new ReceiptVerifier(nft);
-        json = vm.readFile("contracts/test/vectors.json");
+        largest = stateAt(STATES - 1);
     }
 
     function test_acceptsWhatEachKeyHoldsAndThatOthersHoldNothing() public {
@@ -47,7 +46,7 @@ contract VerifyStateTest is ClusterTest {
     }
 
     function test_refusesEverythingBeforeTheFirstAnchor() public view {
-        State memory state = stateAt(LARGEST);
+        State memory state = largest;
         (bytes memory key, Held memory held, StatePath memory path) = value(state, 0);
         assertFalse(verifier.verifyValue(key, held, path));
         assertFalse(verifier.verifyAbsence(key, leafOf(key, held), path));
@@ -153,7 +152,7 @@ contract VerifyStateTest is ClusterTest {
     }
 
     function test_withCertificate_refusesTooFewSignersAndDuplicates() public {
-        State memory state = stateAt(LARGEST);
+        State memory state = largest;
         (bytes memory key, Held memory held, StatePath memory path) = value(state, 0);
         Checkpoint memory checkpoint = checkpointOf(state, 1);
         bytes memory one = signatures(1, nobody(), checkpointDigest(checkpoint));
@@ -168,7 +167,7 @@ contract VerifyStateTest is ClusterTest {
     }
 
     function test_withCertificate_refusesWhoIsNoMemberAnyMore() public {
-        State memory state = stateAt(LARGEST);
+        State memory state = largest;
         (bytes memory key, Held memory held, StatePath memory path) = value(state, 0);
         Checkpoint memory checkpoint = checkpointOf(state, 1);
         bytes memory signed = signatures(2, nobody(), checkpointDigest(checkpoint));
@@ -233,7 +232,7 @@ contract VerifyStateTest is ClusterTest {
     }
 
     function anchoredState() private returns (State memory state) {
-        state = stateAt(LARGEST);
+        state = largest;
         anchorState(state, 1);
     }
 
@@ -251,6 +250,7 @@ contract VerifyStateTest is ClusterTest {
     }
 
     function stateAt(uint256 i) private view returns (State memory state) {
+        string memory json = vm.readFile("contracts/test/vectors.json");
         string memory at = string.concat(".states[", vm.toString(i), "]");
         state.hash = vm.parseJsonBytes32(json, string.concat(at, ".hash"));
         if (i > 0) state.present = vm.parseJsonBytesArray(json, string.concat(at, ".present"));

@@ -28,6 +28,8 @@ contract Handler is ClusterTest {
     bool public removedWithoutLeaving;
     mapping(uint64 mandate => uint256) public votesCast;
 
+    /// Deriving a wallet from its key takes longer than most calls of the contract.
+    address[NODE_COUNT] private _wallets;
     bytes32 private _lastRoster;
     /// The cluster before the latest call, encoded: the compiler cannot store it otherwise.
     bytes private _last;
@@ -40,7 +42,8 @@ contract Handler is ClusterTest {
         nft = deploy(settings);
         vm.warp(1_800_000_000);
         for (uint256 i = 0; i < NODE_COUNT; ++i) {
-            mintTo(wallets(i));
+            _wallets[i] = wallets(i);
+            mintTo(_wallets[i]);
         }
         for (uint256 i = 0; i < 4; ++i) {
             register(i, i + 1);
@@ -52,13 +55,13 @@ contract Handler is ClusterTest {
 
     function doRegister(uint256 i) external {
         i = node(i);
-        uint256 tokenId = nft.tokenFor(wallets(i));
-        attempt(wallets(i), abi.encodeCall(nft.register, (tokenId, recordOf(i), proofOf(i))));
+        uint256 tokenId = nft.tokenFor(_wallets[i]);
+        attempt(_wallets[i], abi.encodeCall(nft.register, (tokenId, recordOf(i), proofOf(i))));
     }
 
     function doLeave(uint256 i) external {
         _asksForDeparture = true;
-        attempt(wallets(node(i)), abi.encodeCall(nft.leave, ()));
+        attempt(_wallets[node(i)], abi.encodeCall(nft.leave, ()));
     }
 
     function doRetire(uint256 tokenId) external {
@@ -74,7 +77,7 @@ contract Handler is ClusterTest {
     }
 
     function doReregister(uint256 i, bytes32 bootKey) external {
-        attempt(wallets(node(i)), abi.encodeCall(nft.reregister, (bootKey, bytes32(0))));
+        attempt(_wallets[node(i)], abi.encodeCall(nft.reregister, (bootKey, bytes32(0))));
     }
 
     function doTransfer(uint256 tokenId, uint256 to) external {
@@ -82,7 +85,7 @@ contract Handler is ClusterTest {
         address holder = nft.ownerOf(tokenId);
         bool inUse = isInUse(tokenId);
         bool done = attempt(
-            holder, abi.encodeCall(nft.transferFrom, (holder, wallets(node(to)), tokenId))
+            holder, abi.encodeCall(nft.transferFrom, (holder, _wallets[node(to)], tokenId))
         );
         if (done && inUse) tokenMovedInUse = true;
     }
@@ -254,8 +257,8 @@ contract Handler is ClusterTest {
     /// @dev Each token was minted to, and each node registers from, one of these wallets.
     function isInUse(uint256 tokenId) private view returns (bool) {
         for (uint256 i = 0; i < NODE_COUNT; ++i) {
-            NodeView memory known = nft.nodeOf(wallets(i));
-            if (known.tokenId == tokenId && isRegistered(wallets(i))) return true;
+            NodeView memory known = nft.nodeOf(_wallets[i]);
+            if (known.tokenId == tokenId && isRegistered(_wallets[i])) return true;
         }
         return false;
     }
@@ -307,8 +310,8 @@ contract Handler is ClusterTest {
         }
     }
 
-    function nodeWith(address wallet) private pure returns (uint256 i) {
-        while (wallets(i) != wallet) ++i;
+    function nodeWith(address wallet) private view returns (uint256 i) {
+        while (_wallets[i] != wallet) ++i;
     }
 
     function node(uint256 seed) private pure returns (uint256) {

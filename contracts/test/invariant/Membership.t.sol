@@ -30,15 +30,18 @@ contract MembershipInvariants is StdAssertions, StdInvariant {
     /// forge-config: default.invariant.runs = 64
     /// forge-config: deep.invariant.runs = 512
     function invariant_allHold() public view {
+        ClusterView memory cluster = nft.cluster();
+        Member[] memory members = cluster.members;
+        Member[] memory pending = nft.pending();
         mandateNeverFalls();
-        leaderIsAnActiveMember();
+        leaderIsAnActiveMember(cluster);
         revokedMemberNeverTakesOffice();
         rosterChangesOnlyWithTheMandate();
-        lookupsAgreeWithTheRoster();
-        slotsAscendAndNoneIsBothActiveAndPending();
-        quorumIsAMajorityAndTheRosterIsBounded();
-        nobodyVotesTwiceAndOnlyMembersDo();
-        quorumOfVotesEndsTheMandate();
+        lookupsAgreeWithTheRoster(members, pending);
+        slotsAscendAndNoneIsBothActiveAndPending(members, pending);
+        quorumIsAMajorityAndTheRosterIsBounded(members.length);
+        nobodyVotesTwiceAndOnlyMembersDo(members);
+        quorumOfVotesEndsTheMandate(members);
         beginningsOnlyGrowAndOnlyByColdStarts();
         nobodyDepartsButByItsOwnItsHoldersOrAQuorumsWord();
         noMemberIsRemovedThatIsNeitherDepartingNorRevoked();
@@ -51,8 +54,7 @@ contract MembershipInvariants is StdAssertions, StdInvariant {
         assertEq(nft.mandate(), handler.lastMandate());
     }
 
-    function leaderIsAnActiveMember() private view {
-        ClusterView memory cluster = nft.cluster();
+    function leaderIsAnActiveMember(ClusterView memory cluster) private pure {
         bool found = false;
         for (uint256 i = 0; i < cluster.members.length; ++i) {
             found = found || cluster.members[i].slot == cluster.leader;
@@ -68,42 +70,42 @@ contract MembershipInvariants is StdAssertions, StdInvariant {
         assertFalse(handler.rosterChangedWithinMandate());
     }
 
-    function lookupsAgreeWithTheRoster() private view {
-        Member[] memory members = nft.cluster().members;
+    function lookupsAgreeWithTheRoster(Member[] memory members, Member[] memory pending)
+        private
+        view
+    {
         for (uint256 i = 0; i < members.length; ++i) {
             assertLookups(
                 members[i], members[i].revoked ? NodeStanding.Revoked : NodeStanding.Active
             );
         }
-        Member[] memory pending = nft.pending();
         for (uint256 i = 0; i < pending.length; ++i) {
             assertLookups(pending[i], NodeStanding.Pending);
         }
     }
 
-    function slotsAscendAndNoneIsBothActiveAndPending() private view {
-        Member[] memory members = nft.cluster().members;
-        Member[] memory pending = nft.pending();
+    function slotsAscendAndNoneIsBothActiveAndPending(
+        Member[] memory members,
+        Member[] memory pending
+    ) private pure {
         uint256 taken = bitmapOf(members) ^ bitmapOf(pending);
         assertEq(taken, bitmapOf(members) | bitmapOf(pending));
     }
 
-    function quorumIsAMajorityAndTheRosterIsBounded() private view {
-        uint256 memberCount = nft.cluster().members.length;
+    function quorumIsAMajorityAndTheRosterIsBounded(uint256 memberCount) private view {
         assertEq(nft.quorum(), memberCount / 2 + 1);
         assertGt(memberCount, 0);
         assertLe(memberCount, nft.maxMembers());
     }
 
-    function nobodyVotesTwiceAndOnlyMembersDo() private view {
+    function nobodyVotesTwiceAndOnlyMembersDo(Member[] memory members) private view {
         uint64 mandate = nft.mandate();
         uint256 voters = nft.votersOf(mandate);
-        assertEq(voters & ~bitmapOf(nft.cluster().members), 0);
+        assertEq(voters & ~bitmapOf(members), 0);
         assertEq(countOf(voters), handler.votesCast(mandate));
     }
 
-    function quorumOfVotesEndsTheMandate() private view {
-        Member[] memory members = nft.cluster().members;
+    function quorumOfVotesEndsTheMandate(Member[] memory members) private view {
         uint256 voters = nft.votersOf(nft.mandate());
         uint256 votes = 0;
         for (uint256 i = 0; i < members.length; ++i) {
