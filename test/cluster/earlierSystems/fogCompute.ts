@@ -115,7 +115,8 @@ export const fogCompute: readonly Row[] = [
   }),
   row("F9", "an account's balance is the chain's", async () => {
     await staked();
-    expect(await read(account)).toMatchObject({ balance: tokens(799_000) });
+    // The token's events are read apart from those of the stakes, and may come later.
+    await shows(account, { balance: tokens(799_000) });
   }),
   row("F10", "staking and unstaking move the stake", async () => {
     await staked();

@@ -49,6 +49,8 @@ beforeAll(async () => {
   const data = AbiFunction.encodeData(offer, [parts.timelock]);
   await outbox.send("offer the contract", { to: contract, data });
   await outbox.settled(10_000);
+  // In the second in which the tokens are made, there were none before: a proposal takes no votes.
+  await pass(1);
 });
 afterAll(() => anvil?.stop());
 
