@@ -6,7 +6,7 @@
  *
  * @see RFC 5208, RFC 5915, RFC 5480
  */
-import { webcrypto } from "node:crypto";
+import { createECDH, webcrypto } from "node:crypto";
 import { p256 } from "@noble/curves/nist";
 import { sha256 } from "@noble/hashes/sha2";
 import { concatBytes, hexToBytes } from "@noble/hashes/utils";
@@ -18,9 +18,14 @@ const pkcs8Prefix = hexToBytes(
 const pkcs8PublicKeyPrefix = hexToBytes("a144034200");
 const algorithm = { name: "ECDSA", namedCurve: "P-256" };
 
+// A simulator signs a few times only. The default table of multiples would take longer to compute than all of that.
+p256.Point.BASE.precompute(4);
+
 /** The 65-byte uncompressed SEC1 public key. */
 export function p256PublicKey(secret: Uint8Array): Uint8Array {
-  return p256.getPublicKey(secret, false);
+  const pair = createECDH("prime256v1");
+  pair.setPrivateKey(secret);
+  return Uint8Array.from(pair.getPublicKey());
 }
 
 /** SubjectPublicKeyInfo, 91 bytes DER. */

@@ -3,6 +3,9 @@ import { secp256k1 } from "@noble/curves/secp256k1";
 import { keccak_256 } from "@noble/hashes/sha3";
 import { bytesToHex, concatBytes, utf8ToBytes } from "@noble/hashes/utils";
 
+// A small table of multiples, for the same reason as in `p256.ts`.
+secp256k1.Point.BASE.precompute(4);
+
 /** The 33-byte compressed SEC1 public key. */
 export function compressedPublicKey(secret: Uint8Array): Uint8Array {
   return secp256k1.getPublicKey(secret, true);
