@@ -3,7 +3,9 @@ import { existsSync, readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { type Browser, chromium, type Page } from "playwright-core";
 
-const executablePath = "/usr/bin/chromium";
+/** The first takes half as much processor time. */
+const programs = ["/usr/bin/chromium-headless-shell", "/usr/bin/chromium"] as const;
+const executablePath = programs.find((path) => existsSync(path)) ?? programs[0];
 
 /** Why tests that need a browser are skipped, or null if they run. */
 export const noBrowser = existsSync(executablePath) ? null : `there is no ${executablePath}`;
