@@ -3,10 +3,10 @@ import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
-import { compileCacheEnvironment } from "../../scripts/lib/compileCache.ts";
-import { getJson, type Status } from "../support/clients.ts";
-import { freePort, startProcess } from "../support/processes.ts";
-import { startSimulator } from "../support/simulator.ts";
+import { compileCacheEnvironment } from "../../../scripts/lib/compileCache.ts";
+import { getJson, type Status } from "../../support/clients.ts";
+import { freePort, startProcess } from "../../support/processes.ts";
+import { startSimulator } from "../../support/simulator.ts";
 
 let folder: string;
 

@@ -2,10 +2,16 @@ import { existsSync } from "node:fs";
 import { mkdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { layoutOf } from "../../../../scripts/testbed/cluster/layout.ts";
-import { chainPortOf, nodePortsOf } from "../../../../scripts/testbed/cluster/ports.ts";
-import { type ClusterRecord, readRecord } from "../../../../scripts/testbed/cluster/record.ts";
-import { freePlace, listenOn, type Place, runScript, startArgs } from "./command.ts";
+import { layoutOf } from "../../../scripts/testbed/cluster/layout.ts";
+import { chainPortOf, nodePortsOf } from "../../../scripts/testbed/cluster/ports.ts";
+import { type ClusterRecord, readRecord } from "../../../scripts/testbed/cluster/record.ts";
+import {
+  freePlace,
+  listenOn,
+  type Place,
+  runScript,
+  startArgs,
+} from "../../scripts/commands/start/command.ts";
 
 /** A place with the record of a stopped cluster of three: a fourth node had joined, and the second had left. */
 async function usedPlace(change: Partial<ClusterRecord> = {}): Promise<Place> {

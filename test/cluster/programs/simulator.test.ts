@@ -6,16 +6,16 @@ import { createServer } from "node:net";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { compileCacheEnvironment } from "../../scripts/lib/compileCache.ts";
-import { collateralFaultNames, quoteFaultNames } from "../../simulator/src/faults.ts";
-import { writeRootFile } from "../../simulator/src/rootFile.ts";
-import { temporaryFolder } from "../support/folders.ts";
-import { freePort } from "../support/processes.ts";
-import { call } from "./support.ts";
+import { compileCacheEnvironment } from "../../../scripts/lib/compileCache.ts";
+import { collateralFaultNames, quoteFaultNames } from "../../../simulator/src/faults.ts";
+import { writeRootFile } from "../../../simulator/src/rootFile.ts";
+import { call } from "../../simulator/support.ts";
+import { temporaryFolder } from "../../support/folders.ts";
+import { freePort } from "../../support/processes.ts";
 
-const main = join(import.meta.dirname, "../../simulator/src/main.ts");
+const main = join(import.meta.dirname, "../../../simulator/src/main.ts");
 
-/** The fingerprint of the root for the default seed; see pki/pki.test.ts. */
+/** The fingerprint of the root for the default seed; see test/simulator/pki/pki.test.ts. */
 const rootFingerprint =
   "0A:DE:AD:A2:4D:03:E7:50:0F:5F:44:3B:71:71:B0:F7:AF:6E:F2:89:55:26:FB:79:2B:C9:DA:73:82:28:30:78";
 

@@ -4,10 +4,10 @@ import { once } from "node:events";
 import { createServer } from "node:net";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { compileCacheEnvironment } from "../../scripts/lib/compileCache.ts";
-import { temporaryFolder } from "../support/folders.ts";
-import { freePort } from "../support/processes.ts";
-import { listenLocally } from "../support/servers.ts";
+import { compileCacheEnvironment } from "../../../scripts/lib/compileCache.ts";
+import { temporaryFolder } from "../../support/folders.ts";
+import { freePort } from "../../support/processes.ts";
+import { listenLocally } from "../../support/servers.ts";
 
 type Started = { readonly child: ChildProcess; readonly output: () => string };
 
