@@ -29,7 +29,11 @@ const isolated = globSync(unitTests).filter((path) => {
 /** Node.js runs the sources itself, as it does in a node. Vite's rewriting would slow every call between modules. */
 const native = { experimental: { viteModuleRunner: false, nodeLoader: false } };
 /** Where each file has a process of its own, they share the compiled code, also with the programs that they start. */
-const cached = { ...native, env: compileCacheEnvironment };
+const cached = {
+  ...native,
+  env: compileCacheEnvironment,
+  setupFiles: ["test/support/endChildren.ts"],
+};
 
 /** Each takes well over a minute, much of it waiting. If one began last, the other workers would idle meanwhile. */
 const longFiles =
