@@ -23,6 +23,7 @@ p256.Point.BASE.precompute(4);
 
 /** The 65-byte uncompressed SEC1 public key. */
 export function p256PublicKey(secret: Uint8Array): Uint8Array {
+  if (secret.length !== 32) throw new Error(`expected a secret of 32 bytes, got ${secret.length}`);
   const pair = createECDH("prime256v1");
   pair.setPrivateKey(secret);
   return Uint8Array.from(pair.getPublicKey());
