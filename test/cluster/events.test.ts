@@ -7,6 +7,7 @@ import { randomOf } from "../../scripts/lib/random.ts";
 import { rpc } from "../support/anvil.ts";
 import { getJson } from "../support/clients.ts";
 import { useCluster } from "../support/cluster.ts";
+import { readWholeNumber, seed } from "../support/seed.ts";
 
 const patience = { timeout: 60_000, interval: 200 };
 const pageSize = 1_000;
@@ -79,10 +80,9 @@ beforeAll(async () => {
 });
 
 /** Each kill takes as long as a node's restart. */
-const { KILLS = "4", SEED = String(Math.floor(Math.random() * 2 ** 32)) } = process.env;
-const kills = Number(KILLS);
+const kills = readWholeNumber("KILLS", 4);
 const killsPerRound = 5;
-const random = randomOf(Number(SEED));
+const random = randomOf(seed);
 
 /** Pays until aborted, while the chain drops its last blocks again and again. */
 async function reorganise(signal: AbortSignal): Promise<void> {
@@ -119,7 +119,7 @@ async function killOne(): Promise<void> {
 }
 
 test(
-  `nodes killed at random moments of a chain that reorganises tell its events as a fresh index does (SEED=${SEED})`,
+  `nodes killed at random moments of a chain that reorganises tell its events as a fresh index does (FUZZ_SEED=${seed})`,
   async () => {
     for (let killed = 0; killed < kills; ) {
       const ending = new AbortController();

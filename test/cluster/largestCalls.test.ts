@@ -12,13 +12,13 @@ import { columns } from "../../scripts/lib/columns.ts";
 import { largestCalls } from "../../scripts/testbed/largestCalls/all.ts";
 import { useCluster } from "../support/cluster.ts";
 import { sharedFolder } from "../support/folders.ts";
+import { readWholeNumber } from "../support/seed.ts";
 import { fillStore } from "./largestCalls/manyKeys.ts";
 import { type Measured, watchCluster, watchingPauses } from "./largestCalls/watched.ts";
 
 const keyCount = 100_000;
 const rowsShown = 40;
-const { LARGEST_CALLS_SECONDS: asked = "30" } = process.env;
-const seconds = Number(asked);
+const seconds = readWholeNumber("LARGEST_CALLS_SECONDS", 30);
 
 const folder = sharedFolder();
 const cluster = useCluster({ adaptNode: watchingPauses(folder) });

@@ -7,6 +7,7 @@ import { rpcEndpoint } from "../../node/src/chain/endpoints/rpc.ts";
 import type { Command } from "../../scripts/lib/child.ts";
 import { getJson, type Status } from "../support/clients.ts";
 import { useCluster } from "../support/cluster.ts";
+import { readWholeNumber } from "../support/seed.ts";
 
 const patience = { timeout: 60_000 };
 const file = (name: string) => resolve("test/support/services", `${name}.ts`);
@@ -66,8 +67,7 @@ test("while members take a new version of a service one by one, no request is re
 });
 
 /** Each kill takes as long as a new leader and a restart. */
-const { KILLS = "4" } = process.env;
-const kills = Number(KILLS);
+const kills = readWholeNumber("KILLS", 4);
 
 test(
   "leaders that die between sending a transaction and noting it send each exactly once",

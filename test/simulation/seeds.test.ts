@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { readWholeNumber } from "../support/seed.ts";
 import { drawScenario } from "./scenario.ts";
 import { simulate } from "./simulate.ts";
 import { reportFailure } from "./telling/report.ts";
@@ -6,8 +7,7 @@ import { runSeeds } from "./workers/crew.ts";
 import { describeTotals } from "./workers/totals.ts";
 
 /** `dstack-cluster sim --minutes N` is for long searches. */
-const { SIM_SEEDS = "150" } = process.env;
-const seedCount = Number(SIM_SEEDS);
+const seedCount = readWholeNumber("SIM_SEEDS", 150);
 
 test(`${seedCount} seeds of faults break no invariant, and the cluster recovers`, async () => {
   const totals = await runSeeds(
