@@ -11,6 +11,7 @@ const maxWorkers = Math.max(2, availableParallelism() - 1);
 const { TEST_REPORTS: reports, FUZZ_RUNS: fuzzRuns } = process.env;
 
 const unitTests = "test/{compose,docs,node,simulator,scripts}/**/*.test.ts";
+const unitSetup = ["test/support/seed.ts", "test/support/printToConsole.ts"];
 /** A test file with one of these cannot share modules with others. */
 const signsOfOwnModules = [
   /vi\.(mock|resetModules)\(/,
@@ -74,12 +75,12 @@ export default defineConfig({
         ...native,
         exclude: isolated,
         isolate: false,
-        setupFiles: ["test/support/seed.ts", "test/support/leaveNothing.ts"],
+        setupFiles: [...unitSetup, "test/support/leaveNothing.ts"],
       }),
       // Between the others they would end the workers that those share.
       define("unit-isolated", isolated, 300_000, {
         sequence: { groupOrder: 1 },
-        setupFiles: ["test/support/seed.ts"],
+        setupFiles: unitSetup,
       }),
       define("fuzz", ["test/fuzz/**/*.test.ts"], 600_000 * Number(fuzzRuns || 1), cached),
       // It runs beside the clusters, which have the processor first.
