@@ -15,11 +15,17 @@ const idleNiceness = "10";
 
 async function main(args: readonly string[]): Promise<void> {
   const scripts = args.filter((word) => word !== "--idle");
+  if (scripts.length === 0) throw new Error("expected the names of npm scripts");
   const idleFrom = args.includes("--idle") ? args.indexOf("--idle") : scripts.length;
   const isPassed = await Promise.all(
     scripts.map((script, position) => run(script, position > 0, position >= idleFrom)),
   );
   const failed = scripts.filter((_, position) => !isPassed[position]);
+  const passedCount = scripts.length - failed.length;
+  const seconds = Math.round(process.uptime());
+  console.log(
+    `${passedCount} of ${scripts.length} scripts passed in ${seconds} s: ${scripts.join(", ")}`,
+  );
   for (const script of failed) console.log(`failed: npm run ${script}`);
   process.exitCode = failed.length === 0 ? 0 : 1;
 }

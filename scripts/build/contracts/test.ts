@@ -14,6 +14,8 @@ type Step = { readonly title: string; readonly command: string; readonly options
 // Snapshots are compared and never written here: a dearer call must be a decision.
 const comparedGas = ["--gas-snapshot-check=true", "--gas-snapshot-emit=false"];
 
+const totals = /\d+ tests passed, .*total tests\)/;
+
 const tests = forge("tests", ["test", ...comparedGas, ...process.argv.slice(2)]);
 
 const steps: readonly Step[] = [
@@ -29,7 +31,9 @@ const steps: readonly Step[] = [
 async function main(): Promise<void> {
   for (const step of steps) {
     const startedMs = performance.now();
-    const { passed, output } = await run(step);
+    const { isOk, output } = await run(step);
+    // Forge does not fail if a filter matches no test.
+    const passed = isOk && (step !== tests || totals.test(output));
     const seconds = ((performance.now() - startedMs) / 1000).toFixed(1);
     console.log(`${passed ? "ok  " : "FAIL"} contracts: ${step.title} (${seconds} s)`);
     if (!passed) {
@@ -37,7 +41,7 @@ async function main(): Promise<void> {
       process.exitCode = 1;
       return;
     }
-    if (step === tests) console.log(/\d+ tests passed, .*total tests\)/.exec(output)?.[0]);
+    if (step === tests) console.log(totals.exec(output)?.[0]);
   }
 }
 
@@ -46,7 +50,7 @@ function forge(title: string, options: string[]): Step {
 }
 
 /** Keeps a step's output in case it fails: on success nobody reads it. */
-function run({ command, options }: Step): Promise<{ passed: boolean; output: string }> {
+function run({ command, options }: Step): Promise<{ isOk: boolean; output: string }> {
   return new Promise((resolve, reject) => {
     const child = spawn(command, options, { cwd: root, stdio: ["ignore", "pipe", "pipe"] });
     const chunks: Buffer[] = [];
@@ -54,7 +58,7 @@ function run({ command, options }: Step): Promise<{ passed: boolean; output: str
     child.stderr.on("data", (chunk: Buffer) => chunks.push(chunk));
     child.once("error", reject);
     child.once("close", (code) => {
-      resolve({ passed: code === 0, output: Buffer.concat(chunks).toString("utf8") });
+      resolve({ isOk: code === 0, output: Buffer.concat(chunks).toString("utf8") });
     });
   });
 }

@@ -23,6 +23,7 @@ test("scripts that pass, pass together, and all that they print is shown", async
   const { status, stdout } = await together("test:a", "test:b");
   expect(stdout).toContain("\nthis is a\n");
   expect(stdout).toContain("\nthis is b\n");
+  expect(stdout).toMatch(/\n2 of 2 scripts passed in \d+ s: test:a, test:b\n$/);
   expect(status).toBe(0);
 });
 
