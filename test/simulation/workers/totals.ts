@@ -33,8 +33,9 @@ export function totalsOf(runs: readonly Run[], seconds: number): Totals {
 export function describeTotals(totals: Totals): string {
   const { runs, failed, seconds, simulatedHours, terms, operations } = totals;
   const { coldStarts, admitted, removed, anchored } = totals;
+  const which = failed.length === 0 ? "" : ` (${failed.join(", ")})`;
   return (
-    `${runs} seeds, ${failed.length} failed ${JSON.stringify(failed)}: ` +
+    `${runs} seeds, ${failed.length} failed${which}: ` +
     `${(runs / seconds).toFixed(1)} seeds/s, ` +
     `${(simulatedHours / seconds).toFixed(2)} simulated hours/s; ${terms} terms, ` +
     `${coldStarts} cold starts, ${admitted} admitted, ${removed} removed, ` +
