@@ -14,8 +14,6 @@ type Step = { readonly title: string; readonly command: string; readonly options
 // Snapshots are compared and never written here: a dearer call must be a decision.
 const comparedGas = ["--gas-snapshot-check=true", "--gas-snapshot-emit=false"];
 
-const totals = /\d+ tests passed, .*total tests\)/;
-
 const tests = forge("tests", ["test", ...comparedGas, ...process.argv.slice(2)]);
 
 const steps: readonly Step[] = [
@@ -31,17 +29,24 @@ const steps: readonly Step[] = [
 async function main(): Promise<void> {
   for (const step of steps) {
     const startedMs = performance.now();
-    const { isOk, output } = await run(step);
-    // Forge does not fail if a filter matches no test.
-    const passed = isOk && (step !== tests || totals.test(output));
+    const { passed, output } = await run(step);
     const seconds = ((performance.now() - startedMs) / 1000).toFixed(1);
+    // Forge itself succeeds if a filter matches nothing.
+    if (/No tests (found|match)/.test(output)) {
+      console.error(`No contract test matches "${process.argv.slice(2).join(" ")}".`);
+      console.error("`npm run contracts:test -- --list` shows their names.");
+      process.exitCode = 1;
+      return;
+    }
     console.log(`${passed ? "ok  " : "FAIL"} contracts: ${step.title} (${seconds} s)`);
     if (!passed) {
       console.error(output);
       process.exitCode = 1;
       return;
     }
-    if (step === tests) console.log(totals.exec(output)?.[0]);
+    // With an option such as `--list` there are no totals.
+    if (step === tests)
+      console.log(/\d+ tests passed, .*total tests\)/.exec(output)?.[0] ?? output);
   }
 }
 
@@ -50,7 +55,7 @@ function forge(title: string, options: string[]): Step {
 }
 
 /** Keeps a step's output in case it fails: on success nobody reads it. */
-function run({ command, options }: Step): Promise<{ isOk: boolean; output: string }> {
+function run({ command, options }: Step): Promise<{ passed: boolean; output: string }> {
   return new Promise((resolve, reject) => {
     const child = spawn(command, options, { cwd: root, stdio: ["ignore", "pipe", "pipe"] });
     const chunks: Buffer[] = [];
@@ -58,7 +63,7 @@ function run({ command, options }: Step): Promise<{ isOk: boolean; output: strin
     child.stderr.on("data", (chunk: Buffer) => chunks.push(chunk));
     child.once("error", reject);
     child.once("close", (code) => {
-      resolve({ isOk: code === 0, output: Buffer.concat(chunks).toString("utf8") });
+      resolve({ passed: code === 0, output: Buffer.concat(chunks).toString("utf8") });
     });
   });
 }
