@@ -55,7 +55,7 @@ export function command(): Command {
     .option("--rules", "switch off each rule of the protocol until an invariant breaks")
     .option("--minutes <n>", "explore for so long", positive, 1)
     .option("--from <n>", "first seed to explore (default: by the clock)", wholeNumber)
-    .option("--failures <n>", "stop exploring after so many failures", atLeastOne, 1)
+    .option("--failures <n>", "stop after so many failures; 0: never", wholeNumber, 1)
     .option("--exhaust [schedule]", "every order of a few events, from one schedule on or all")
     .option("--seconds <n>", "with --exhaust: for so long", positive, 60)
     .option("--replay <moves>", "play a schedule, or a file with one");
@@ -117,7 +117,8 @@ async function explore({ minutes, from, failures }: Options): Promise<Result> {
       toldMs = Date.now();
       say(`from ${first}: ${ran} seeds so far, ${failed} failed`);
     }
-    return failed < failures && Date.now() - startedMs < minutes * 60_000;
+    const hasEnough = failures > 0 && failed >= failures;
+    return !hasEnough && Date.now() - startedMs < minutes * 60_000;
   });
   const text = `from ${first}: ${describeTotals(totals)}`;
   return { exitCode: exitCodeFor(failed > 0), document: { first, ...totals }, text };
@@ -151,12 +152,6 @@ function wholeNumber(text: string): number {
   const value = Number(text);
   if (Number.isSafeInteger(value) && value >= 0) return value;
   throw new InvalidArgumentError(`expected a whole number, got "${text}".`);
-}
-
-function atLeastOne(text: string): number {
-  const value = Number(text);
-  if (Number.isSafeInteger(value) && value >= 1) return value;
-  throw new InvalidArgumentError(`expected a whole number from 1, got "${text}".`);
 }
 
 function positive(text: string): number {
