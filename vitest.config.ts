@@ -29,8 +29,8 @@ const isolated = globSync(unitTests).filter((path) => {
 
 /** Node.js runs the sources itself, as it does in a node. Vite's rewriting would slow every call between modules. */
 const native = { experimental: { viteModuleRunner: false, nodeLoader: false } };
-/** Where each file has a process of its own, they share the compiled code, also with the programs that they start. */
-const cached = {
+/** For files that each have a process. They share compiled code, and end their programs if they are interrupted. */
+const ownProcess = {
   ...native,
   env: compileCacheEnvironment,
   setupFiles: ["test/support/endChildren.ts"],
@@ -82,17 +82,20 @@ export default defineConfig({
         sequence: { groupOrder: 1 },
         setupFiles: unitSetup,
       }),
-      define("fuzz", ["test/fuzz/**/*.test.ts"], 600_000 * Number(fuzzRuns || 1), cached),
+      define("fuzz", ["test/fuzz/**/*.test.ts"], 600_000 * Number(fuzzRuns || 1), ownProcess),
       // It runs beside the clusters, which have the processor first.
       define("simulation", ["test/simulation/**/*.test.ts"], 1_800_000, {
-        ...cached,
+        ...ownProcess,
         // As many as `apart.ts` lets run at a time: the others would only wait, and look slow.
         maxConcurrency: 2,
       }),
       // Four at once are no faster on two cores, and starve leaders until they are replaced.
-      define("cluster", ["test/cluster/**/*.test.ts"], 300_000, { ...cached, maxWorkers: 2 }),
+      define("cluster", ["test/cluster/**/*.test.ts"], 300_000, { ...ownProcess, maxWorkers: 2 }),
       // An engine has networks for a few clusters only.
-      define("containers", ["test/containers/**/*.test.ts"], 600_000, { ...cached, maxWorkers: 3 }),
+      define("containers", ["test/containers/**/*.test.ts"], 600_000, {
+        ...ownProcess,
+        maxWorkers: 3,
+      }),
     ],
   },
 });
