@@ -7,10 +7,12 @@ import { join } from "../../simulation/world/operators.ts";
 const [a, b, c, d] = [0, 1, 2, 3];
 const quiet = { network: { delayMs: 1, jitterMs: 0, loss: 0, duplication: 0, ordered: true } };
 
-/** What happened since line `from`, without times and new connections. */
+const omitted = /connected to|note (leader-suspected|no-confidence)/;
+
+/** What happened since line `from`, without times, new connections and the election's log lines. */
 function transcript(stage: Stage, from: number): string {
   const lines = stage.world.trace.lines().slice(from);
-  const said = lines.map((line) => line.slice(10)).filter((line) => !line.includes("connected to"));
+  const said = lines.map((line) => line.slice(10)).filter((line) => !omitted.test(line));
   return `${said.join("\n")}\n`;
 }
 
