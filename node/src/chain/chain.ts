@@ -9,6 +9,7 @@
 import type { Digest, MemberId } from "../consensus/state/ids.ts";
 import type { KeyProof, ReadAdmission, Wallet } from "../runtime/attestation.ts";
 import type { ReadMandates } from "../runtime/contract/mandates.ts";
+import type { FindTokenNames } from "../runtime/contract/nameLookup.ts";
 import type { SharedWallet } from "../runtime/hosting/sharedWallet.ts";
 import type { Block, Chain, ChainView, Count, Log, Standing } from "../runtime/ports.ts";
 import type { CallContract } from "../walletSignature.ts";
@@ -24,6 +25,7 @@ import {
 import { identifyChain } from "./contract/identify.ts";
 import { mandateReader } from "./contract/mandates.ts";
 import { policyChanges } from "./contract/policyChanges.ts";
+import { tokenNameFinder } from "./contract/tokenNames.ts";
 import { viewsOf } from "./contract/views.ts";
 import { agree } from "./endpoints/agree.ts";
 import { disagreements } from "./endpoints/disagreements.ts";
@@ -73,6 +75,7 @@ export type ClusterChain = Chain & {
   /** Whether anything that `readAdmission` reads changed in blocks `from` to `to`, according to any endpoint. */
   readonly policyChanged: (from: bigint, to: bigint) => Promise<boolean>;
   readonly readMandates: ReadMandates;
+  readonly findTokenNames: FindTokenNames;
   /** Endpoints, such as "rpc 2 (host:port)", that differed from a quorum at the last read. */
   disagreeing(): readonly string[];
   readonly funds: Pick<Funds, "balance" | "leaderChanges" | "problem" | "recent">;
@@ -163,6 +166,7 @@ export async function openChain(options: ChainOptions): Promise<ClusterChain> {
     readAdmission: admissionReader({ ...identification, newestNumber: views.newestNumber }),
     policyChanged: policyChanges(endpoints, contract),
     readMandates: mandateReader(failover(each), contract),
+    findTokenNames: tokenNameFinder(failover(each), contract),
     head: async () => (await read()).block,
     blockAt: (number) =>
       agree(endpoints, rpcQuorum, {

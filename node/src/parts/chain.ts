@@ -7,6 +7,7 @@ import type { ProveBoot, Verdicts } from "../runtime/attestation.ts";
 import { isCalm } from "../runtime/calls/leading.ts";
 import { enrol } from "../runtime/contract/enrol.ts";
 import { keepMandates } from "../runtime/contract/mandates.ts";
+import { createNameLookup } from "../runtime/contract/nameLookup.ts";
 import { keepAttesting } from "../runtime/contract/reattest.ts";
 import type { Member } from "../runtime/member.ts";
 import { sha256Chain } from "../storage/digest.ts";
@@ -73,7 +74,15 @@ export function watchContract(
     log: log.child({ part: "attestation" }),
     signal,
   });
-  const mandates = keepMandates(chain.readMandates, log);
+  const { names } = nodeState;
+  const nameLookup = createNameLookup({
+    names,
+    find: chain.findTokenNames,
+    nowMs: () => performance.now(),
+    log,
+    signal,
+  });
+  const mandates = keepMandates(chain.readMandates, names, log);
   nodeState.mandates = mandates;
   const note = noteOfChain({ config, nodeState });
   return watchChain({
@@ -84,6 +93,8 @@ export function watchContract(
     onView: (view) => {
       nodeState.chainProblem = null;
       note(null);
+      names.onView(view);
+      nameLookup.onView(view);
       const { mandate, leader, confirmed } = view.view;
       log.debug(
         { block: Number(view.block.number), mandate, leader, confirmed },

@@ -4,10 +4,12 @@ import type { MemberStreams } from "../framework/streams.ts";
 import type { Verdicts } from "./attestation.ts";
 import { CallError } from "./calls/calls.ts";
 import type { Mandates } from "./contract/mandates.ts";
+import { createMemberNames, type MemberNames } from "./contract/memberNames.ts";
 import type { MemberServices } from "./hosting/atMember.ts";
 import type { Member } from "./member.ts";
 import type { Count, Transaction } from "./ports.ts";
 import { createDependencies, type Dependencies } from "./report/dependencies.ts";
+import type { ElectionLog } from "./report/electionLog.ts";
 
 /** Filled as the node starts. Only `compose.ts` and `parts/` write to it. */
 export type NodeState = {
@@ -43,6 +45,9 @@ export type NodeState = {
   verdicts: Pick<Verdicts, "of"> | null;
   /** How the latest mandates began. */
   mandates: Pick<Mandates, "latest"> | null;
+  readonly names: MemberNames;
+  /** The latest log lines about elections and members. */
+  elections: Pick<ElectionLog, "latest"> | null;
   waitingFor: string | null;
   /** Why the others would not accept this boot; null if they would, as far as it knows. */
   attestation: string | null;
@@ -72,6 +77,8 @@ export function newNodeState(
     streams: null,
     verdicts: null,
     mandates: null,
+    names: createMemberNames(),
+    elections: null,
     waitingFor: "the guest agent",
     attestation: null,
     stopping: false,

@@ -28,6 +28,10 @@ export type Role = "leader" | "follower" | "recovering" | "pending" | "unregiste
 /** null means not known yet, unless stated otherwise. */
 export type NodeStatus = {
   readonly node: {
+    /** The name of its token, such as "node2". null while the contract does not list this node. */
+    readonly name: string | null;
+    /** Decimal. null while the contract does not list this node. */
+    readonly tokenId: string | null;
     readonly slot: number | null;
     /** null until the guest agent has answered. */
     readonly wallet: MemberId | null;
@@ -44,6 +48,7 @@ export type NodeStatus = {
   readonly mandate: number | null;
   /** The serving leader. `mandate` is the one in which the contract named it. */
   readonly leader: {
+    readonly name: string;
     readonly slot: number;
     readonly wallet: MemberId;
     readonly endpoint: string;
@@ -83,6 +88,8 @@ export type NodeStatus = {
 };
 
 export type MemberStatus = {
+  /** The name of its token, such as "node2"; "token-2" if the token has no usable name. */
+  readonly name: string;
   readonly slot: number;
   readonly tokenId: string;
   readonly wallet: MemberId;
@@ -115,11 +122,9 @@ export type Attested = {
 };
 
 /** The state of this node's channel to another member. See `PeerTraffic`. */
-export type PeerLink = { readonly wallet: MemberId } & Pick<
-  PeerTraffic,
-  "connected" | "roundTripMs" | "lastHeardMs"
->;
-export type PeerStatus = Pick<MemberStatus, "slot" | "wallet" | "endpoint"> & PeerTraffic;
+export type PeerLink = Pick<MemberStatus, "name" | "wallet"> &
+  Pick<PeerTraffic, "connected" | "roundTripMs" | "lastHeardMs">;
+export type PeerStatus = Pick<MemberStatus, "name" | "slot" | "wallet" | "endpoint"> & PeerTraffic;
 
 export type LogRecord = {
   readonly index: number;

@@ -22,11 +22,20 @@ const wallet = memberId(`0x${"11".repeat(20)}`);
 const key = bootKey("22".repeat(32));
 
 export const status: NodeStatus = {
-  node: { slot: 0, wallet, instanceId: "ab", bootKey: key, endpoint: leaderUrl, version: "0.1.0" },
+  node: {
+    name: "node1",
+    tokenId: "1",
+    slot: 0,
+    wallet,
+    instanceId: "ab",
+    bootKey: key,
+    endpoint: leaderUrl,
+    version: "0.1.0",
+  },
   role: "leader",
   term: 3,
   mandate: 2,
-  leader: { slot: 0, wallet, endpoint: leaderUrl, mandate: 2 },
+  leader: { name: "node1", slot: 0, wallet, endpoint: leaderUrl, mandate: 2 },
   members: 3,
   quorum: 2,
   lastIndex: 1_234,
@@ -83,6 +92,7 @@ export const live: LiveReport = {
   peers: [],
   contract: { leader: 0, departing: [], revoked: [], confirmed: true },
   mandates: [],
+  electionEvents: [],
   writesPerSecond: 12,
   unanchored: { entries: 1_230, ageMs: null },
   loopDelayMs: 1,

@@ -7,7 +7,7 @@
 import * as AbiEvent from "ox/AbiEvent";
 import * as AbiFunction from "ox/AbiFunction";
 import { z } from "zod";
-import type { MandateBegun, ReadMandates } from "../../runtime/contract/mandates.ts";
+import type { MandateLogged, ReadMandates } from "../../runtime/contract/mandates.ts";
 import { membershipAbi } from "../abi/membership.abi.ts";
 import type { Endpoints } from "../endpoints/failover.ts";
 import { answerAs, hexCount } from "../endpoints/rpc.ts";
@@ -16,6 +16,7 @@ import { hexSchema } from "./viewCalls.ts";
 
 const started = AbiEvent.getSelector(AbiEvent.fromAbi(membershipAbi, "MandateStarted"));
 const cast = AbiEvent.getSelector(AbiEvent.fromAbi(membershipAbi, "NoConfidenceCast"));
+const memberRemoved = AbiEvent.getSelector(AbiEvent.fromAbi(membershipAbi, "MemberRemoved"));
 const certificate = AbiFunction.fromAbi(membershipAbi, "submitNoConfidence");
 const votersOf = AbiFunction.fromAbi(membershipAbi, "votersOf");
 
@@ -38,7 +39,7 @@ type Logged = z.output<typeof logsSchema>[number];
 /** The returned function throws ChainError chain.unreachable, or RpcRefusal. */
 export function mandateReader(endpoints: Endpoints, contract: string): ReadMandates {
   return async (from, to) => {
-    const topics = [[started, cast]];
+    const topics = [[started, cast, memberRemoved]];
     const [fromBlock, toBlock] = [from, to].map((block) => `0x${block.toString(16)}`);
     const method = "eth_getLogs";
     const answer = await endpoints.call(method, [
@@ -55,10 +56,18 @@ async function describe(
   contract: string,
   { topics: [, mandate, leader], data, blockNumber, blockTimestamp, transactionHash }: Logged,
   logs: readonly Logged[],
-): Promise<MandateBegun> {
+): Promise<MandateLogged> {
   const reason = reasons[Number(data)] ?? "genesis";
   const timeMs = blockTimestamp == null ? null : blockTimestamp * 1_000;
-  const begun = { mandate, leader, reason, block: blockNumber, timeMs };
+  const begun = {
+    mandate,
+    leader,
+    reason,
+    block: blockNumber,
+    timeMs,
+    transaction: transactionHash,
+    removed: findRemoved(logs, mandate),
+  };
   if (reason !== "no-confidence") return { ...begun, voters: [] };
   // Single votes end a mandate in the transaction of the last one. Beside a certificate they decide nothing.
   const lastVote = logs.findLast(
@@ -70,6 +79,13 @@ async function describe(
       ? await signersIn(endpoints, transactionHash)
       : await votersUpTo(endpoints, contract, lastVote);
   return { ...begun, voters };
+}
+
+function findRemoved(logs: readonly Logged[], mandate: number): MandateLogged["removed"] {
+  const removal = logs.find(({ topics }) => topics[0] === memberRemoved && topics[1] === mandate);
+  if (removal === undefined) return null;
+  const [, , slot, tokenId] = removal.topics;
+  return { slot, tokenId: BigInt(answerAs(hexCount, tokenId, "eth_getLogs")) };
 }
 
 /** The contract keeps the votes that were not withdrawn, however long ago they were cast. */

@@ -1,5 +1,6 @@
 /** The latest mandates and how they began, shown to people: who led, and who voted against whom. */
 import type { ChainView, Log } from "../ports.ts";
+import type { MemberNames } from "./memberNames.ts";
 
 export type MandateBegun = {
   readonly mandate: number;
@@ -11,10 +12,27 @@ export type MandateBegun = {
   readonly block: number;
   /** The time of that block, since the Unix epoch; null if the endpoint did not return it. */
   readonly timeMs: number | null;
+  /** Hash of the transaction that began it. */
+  readonly transaction: string;
+  readonly leaderName: string;
+  /** In the same order as `voters`. */
+  readonly voterNames: readonly string[];
+};
+
+/** A mandate as the contract's events describe it. They know members only by slot. */
+export type MandateLogged = Omit<MandateBegun, "leaderName" | "voterNames"> & {
+  /** The member whose removal began it, if any. */
+  readonly removed: { readonly slot: number; readonly tokenId: bigint } | null;
+};
+
+/** `tokens` has the token in each slot during that mandate. A slot may have gone to another member since. */
+type KnownMandate = {
+  readonly logged: MandateLogged;
+  readonly tokens: ReadonlyMap<number, bigint>;
 };
 
 /** Mandates that began in blocks `from` to `to`, both included, oldest first. */
-export type ReadMandates = (from: bigint, to: bigint) => Promise<readonly MandateBegun[]>;
+export type ReadMandates = (from: bigint, to: bigint) => Promise<readonly MandateLogged[]>;
 
 export type Mandates = {
   onView(view: ChainView): void;
@@ -26,8 +44,12 @@ const keptMax = 12;
 /** Most endpoints search at most this many blocks at a time: on Ethereum a third of a day. */
 const blocksMax = 2_000n;
 
-export function keepMandates(read: ReadMandates, log: Log): Mandates {
-  const known = new Map<number, MandateBegun>();
+export function keepMandates(
+  read: ReadMandates,
+  names: Pick<MemberNames, "ofToken">,
+  log: Log,
+): Mandates {
+  const known = new Map<number, KnownMandate>();
   let newest: ChainView | null = null;
   let readTo = { mandate: 0, leader: "", block: -1n };
   let isReading = false;
@@ -41,12 +63,14 @@ export function keepMandates(read: ReadMandates, log: Log): Mandates {
     isReading = true;
     try {
       while (newest !== null && isNews(newest)) {
-        const { view, block } = newest;
+        const { view, members, block } = newest;
         const earliest = block.number > blocksMax ? block.number - blocksMax : 0n;
         // A reorganisation may have replaced mandates that were read before.
         const goesOn = view.mandate > readTo.mandate && readTo.block <= block.number;
         const from = goesOn && readTo.block > earliest ? readTo.block : earliest;
-        for (const one of await read(from, block.number)) known.set(one.mandate, one);
+        for (const one of withTokens(await read(from, block.number), members)) {
+          known.set(one.logged.mandate, one);
+        }
         readTo = { mandate: view.mandate, leader: view.leader ?? "", block: block.number };
       }
     } catch (error) {
@@ -64,8 +88,35 @@ export function keepMandates(read: ReadMandates, log: Log): Mandates {
     latest: () => {
       const inForce = newest?.view.mandate ?? 0;
       // Leave out mandates that a reorganisation has taken back.
-      const all = [...known.values()].filter(({ mandate }) => mandate <= inForce);
-      return all.sort((a, b) => b.mandate - a.mandate).slice(0, keptMax);
+      const all = [...known.values()].filter(({ logged }) => logged.mandate <= inForce);
+      all.sort((a, b) => b.logged.mandate - a.logged.mandate);
+      return all.slice(0, keptMax).map((one) => withNames(one, names));
     },
   };
+}
+
+/** Goes back in time from the present members, and puts each removed member back into its slot. */
+function withTokens(
+  oldestFirst: readonly MandateLogged[],
+  members: ChainView["members"],
+): readonly KnownMandate[] {
+  let tokens = new Map(members.map(({ slot, tokenId }) => [slot, tokenId]));
+  const known: KnownMandate[] = [];
+  for (const logged of oldestFirst.toReversed()) {
+    known.push({ logged, tokens });
+    const { removed } = logged;
+    if (removed !== null) tokens = new Map(tokens).set(removed.slot, removed.tokenId);
+  }
+  return known;
+}
+
+function withNames(
+  { logged: { removed: _, ...begun }, tokens }: KnownMandate,
+  names: Pick<MemberNames, "ofToken">,
+): MandateBegun {
+  function nameOf(slot: number): string {
+    const tokenId = tokens.get(slot);
+    return tokenId === undefined ? "a former member" : names.ofToken(tokenId);
+  }
+  return { ...begun, leaderName: nameOf(begun.leader), voterNames: begun.voters.map(nameOf) };
 }

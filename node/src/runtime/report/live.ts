@@ -5,6 +5,7 @@ import type { MandateBegun } from "../contract/mandates.ts";
 import type { NodeState } from "../nodeState.ts";
 import type { ChainView } from "../ports.ts";
 import type { Health, MemberStatus, NodeStatus, PeerLink } from "../service.ts";
+import type { ElectionEvent } from "./electionLog.ts";
 import { memberStatuses, peerStatuses } from "./memberReport.ts";
 import { healthOf, statusOf } from "./report.ts";
 
@@ -25,6 +26,8 @@ export type LiveReport = {
   readonly contract: ContractSaid | null;
   /** The latest known mandates, newest first. */
   readonly mandates: readonly MandateBegun[];
+  /** This member's latest log lines about elections and members, oldest first. */
+  readonly electionEvents: readonly ElectionEvent[];
   /** Commands committed per second, over about the last second; null for the first report. */
   readonly writesPerSecond: number | null;
   /** How much all hosts together could roll back; null if not known yet. */
@@ -98,6 +101,7 @@ export function createLive({
       peers: peerStatuses(nodeState)?.map(linkOf) ?? null,
       contract: view === null ? null : saidBy(view),
       mandates: nodeState.mandates?.latest() ?? [],
+      electionEvents: nodeState.elections?.latest() ?? [],
       writesPerSecond: replica?.status === "normal" ? writesPerSecond(replica) : null,
       unanchored: replica?.status === "normal" ? unanchored(replica, view, wallMs()) : null,
       loopDelayMs: loopDelayMs(),
@@ -106,8 +110,8 @@ export function createLive({
   };
 }
 
-function linkOf({ wallet, connected, roundTripMs, lastHeardMs }: PeerLink): PeerLink {
-  return { wallet, connected, roundTripMs, lastHeardMs };
+function linkOf({ name, wallet, connected, roundTripMs, lastHeardMs }: PeerLink): PeerLink {
+  return { name, wallet, connected, roundTripMs, lastHeardMs };
 }
 
 function saidBy({ view, members }: ChainView): ContractSaid {

@@ -13,13 +13,19 @@ export function memberStatuses(
   nodeState: NodeState,
   nowMs: number,
 ): readonly MemberStatus[] | null {
-  const { member, verdicts } = nodeState;
+  const { member, verdicts, names } = nodeState;
   const view = member?.chainView()?.view ?? null;
   if (member === null || view === null) return null;
   const replica = member.runner.replica();
   const verdictOf = (bootKey: BootKey) => verdicts?.of(bootKey) ?? null;
   const row = (record: MemberRecord, pending: boolean) =>
-    memberStatus(replica, { record, pending, nowMs, verdictOf });
+    memberStatus(replica, {
+      record,
+      name: names.ofToken(record.tokenId),
+      pending,
+      nowMs,
+      verdictOf,
+    });
   return [
     ...view.members.map((record) => row(record, false)),
     ...view.pending.map((record) => row(record, true)),
@@ -27,12 +33,13 @@ export function memberStatuses(
 }
 
 /** The traffic between this node and each other member. @returns null until the contract has been read */
-export function peerStatuses({ member }: NodeState): readonly PeerStatus[] | null {
+export function peerStatuses({ member, names }: NodeState): readonly PeerStatus[] | null {
   const [view, peers] = [member?.chainView()?.view, member?.peers()];
   if (member === null || view === undefined || peers == null) return null;
   const self = member.runner.replica().setup.self.member;
   const others = [...view.members, ...view.pending].filter(({ id }) => id !== self);
-  return others.map(({ slot, id, endpoint }) => ({
+  return others.map(({ slot, tokenId, id, endpoint }) => ({
+    name: names.ofToken(tokenId),
     slot,
     wallet: id,
     endpoint,
@@ -60,12 +67,16 @@ export function attestedCounts(
 
 type Row = {
   readonly record: MemberRecord;
+  readonly name: string;
   readonly pending: boolean;
   readonly nowMs: number;
   readonly verdictOf: (bootKey: BootKey) => Verdict | null;
 };
 
-function memberStatus(replica: Replica, { record, pending, nowMs, verdictOf }: Row): MemberStatus {
+function memberStatus(
+  replica: Replica,
+  { record, name, pending, nowMs, verdictOf }: Row,
+): MemberStatus {
   const { setup, membership, view, log } = replica;
   const isSelf = record.id === setup.self.member;
   const peer = lastHeard(replica, record.id);
@@ -75,6 +86,7 @@ function memberStatus(replica: Replica, { record, pending, nowMs, verdictOf }: R
   const status = isSelf ? replica.status : (peer?.report?.status ?? null);
   const leads = servingLeader(replica) === record.id;
   return {
+    name,
     slot: record.slot,
     tokenId: record.tokenId.toString(),
     wallet: record.id,

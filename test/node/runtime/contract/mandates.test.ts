@@ -1,20 +1,26 @@
 import { expect, test } from "vitest";
-import { keepMandates, type MandateBegun } from "../../../../node/src/runtime/contract/mandates.ts";
+import {
+  keepMandates,
+  type MandateLogged,
+} from "../../../../node/src/runtime/contract/mandates.ts";
 import type { ChainView } from "../../../../node/src/runtime/ports.ts";
 import { recordingLog } from "../../../support/recorders.ts";
 
 const { log } = recordingLog();
+const names = { ofToken: (tokenId: bigint) => `node${tokenId}` };
 
 const viewAt = (mandate: number, number: bigint): ChainView =>
-  ({ view: { mandate }, block: { number } }) as unknown as ChainView;
+  ({ view: { mandate }, members: [], block: { number } }) as unknown as ChainView;
 
-const begun = (mandate: number, leader: number): MandateBegun => ({
+const begun = (mandate: number, leader: number): MandateLogged => ({
   mandate,
   leader,
   reason: "no-confidence",
   voters: [1, 2],
   block: mandate * 10,
   timeMs: null,
+  transaction: `0x${mandate}`,
+  removed: null,
 });
 
 /** A chain on which each mandate begins ten blocks after the one before. */
@@ -26,7 +32,7 @@ function chainOf(leaders: readonly number[]) {
       .map((leader, at) => begun(at + 1, leader))
       .filter(({ block }) => block >= from && block <= to);
   };
-  return { asked, mandates: keepMandates(read, log) };
+  return { asked, mandates: keepMandates(read, names, log) };
 }
 
 test("the chain is asked once for each news, for the blocks since the last", async () => {
@@ -67,7 +73,7 @@ test("a read that fails is made again with the next view", async () => {
     if (fails) throw new Error("no logs here");
     return [begun(1, 0)];
   };
-  const mandates = keepMandates(read, log);
+  const mandates = keepMandates(read, names, log);
   mandates.onView(viewAt(1, 10n));
   await new Promise(setImmediate);
   expect(mandates.latest()).toEqual([]);

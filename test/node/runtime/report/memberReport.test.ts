@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
 import type { BootKey } from "../../../../node/src/consensus/state/ids.ts";
 import type { BootProof, Verdict } from "../../../../node/src/runtime/attestation.ts";
+import { createMemberNames } from "../../../../node/src/runtime/contract/memberNames.ts";
 import type { Member } from "../../../../node/src/runtime/member.ts";
 import type { NodeState } from "../../../../node/src/runtime/nodeState.ts";
 import type {
@@ -61,6 +62,9 @@ const traffic: PeerTraffic = {
   refusals: { proof: 2 },
 };
 
+const names = createMemberNames();
+for (const { slot, tokenId } of records) names.add(tokenId, `node${slot + 1}`);
+
 function stationWith(known: NodeState["verdicts"]): NodeState {
   const block = { number: 5n, hash: "0x", timestampMs: 0 };
   const view: ChainView = {
@@ -87,6 +91,8 @@ function stationWith(known: NodeState["verdicts"]): NodeState {
     member: member as Member,
     verdicts: known,
     mandates: null,
+    names,
+    elections: null,
     chainProblem: null,
     waitingFor: null,
     attestation: null,
@@ -123,7 +129,13 @@ test("those are counted whose attestation holds, this node among them", () => {
 test("what passed between this node and the others is told of each by the contract's names", () => {
   const others = records
     .slice(1)
-    .map(({ slot, id, endpoint }) => ({ slot, wallet: id, endpoint, ...traffic }));
+    .map(({ slot, id, endpoint }) => ({
+      name: `node${slot + 1}`,
+      slot,
+      wallet: id,
+      endpoint,
+      ...traffic,
+    }));
   expect(peerStatuses(judging)).toEqual(others);
   expect(peerStatuses({ ...judging, member: null })).toBeNull();
 });

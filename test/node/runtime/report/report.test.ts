@@ -5,6 +5,7 @@ import type { Leadership, Peer, Replica } from "../../../../node/src/consensus/s
 import type { Member as Seat } from "../../../../node/src/consensus/state/roster.ts";
 import { rosterOf } from "../../../../node/src/consensus/state/roster.ts";
 import { createContractStatus } from "../../../../node/src/runtime/contract/contractStatus.ts";
+import { createMemberNames } from "../../../../node/src/runtime/contract/memberNames.ts";
 import type { Member } from "../../../../node/src/runtime/member.ts";
 import { type NodeState, newNodeState } from "../../../../node/src/runtime/nodeState.ts";
 import type { ChainView, MemberRecord, Peers } from "../../../../node/src/runtime/ports.ts";
@@ -55,6 +56,8 @@ function stationWith(
 ): NodeState {
   const contractStatus = createContractStatus(addressIn(0));
   for (const view of views) contractStatus.note(view, nowMs);
+  const names = createMemberNames();
+  for (const { tokenId } of all) names.add(tokenId, `node${tokenId}`);
   const member: Partial<Member> = {
     runner: { replica: () => replica } as Member["runner"],
     replicated: { appliedIndex: () => replica.commitIndex } as Member["replicated"],
@@ -86,6 +89,8 @@ function stationWith(
     member: member as Member,
     verdicts: null,
     mandates: null,
+    names,
+    elections: null,
     chainProblem: null,
     waitingFor: null,
     attestation: null,

@@ -1,0 +1,151 @@
+/**
+ * Finds the names of tokens. The contract does not store them: a name is only in the event of the token's mint, which
+ * may be millions of blocks old. The search uses the cheapest way that the endpoint allows:
+ *
+ * 1. One request for the logs of all blocks.
+ * 2. If the endpoint limits the range, the newest blocks, because a token is usually minted just before it is used.
+ * 3. A binary search for the block at which `totalMinted` reached the token's id. This needs old state.
+ * 4. If old state is pruned, one range after the other, backwards, up to a limit for the life of the process.
+ *
+ * Names are only shown to people, so the answer of a single endpoint is enough.
+ */
+import { setTimeout as pause } from "node:timers/promises";
+import * as AbiEvent from "ox/AbiEvent";
+import * as AbiFunction from "ox/AbiFunction";
+import * as AbiParameters from "ox/AbiParameters";
+import { z } from "zod";
+import type { FindTokenNames, TokenNameSearch } from "../../runtime/contract/nameLookup.ts";
+import { membershipAbi } from "../abi/membership.abi.ts";
+import type { Endpoints } from "../endpoints/failover.ts";
+import { answerAs, hexCount } from "../endpoints/rpc.ts";
+import { ChainError } from "../errors.ts";
+import { tagOf } from "./contractReader.ts";
+import { hexSchema } from "./viewCalls.ts";
+
+export type SearchLimits = {
+  /** Pause before each request of steps 3 and 4, which leaves the endpoint's rate limit to elections. */
+  readonly pauseMs: number;
+  /** Requests of step 4, for all searches together. */
+  readonly scanRequestsMax: number;
+};
+
+const defaultLimits: SearchLimits = { pauseMs: 250, scanRequestsMax: 500 };
+/** Common limits of providers for the blocks in one request, largest first. */
+const rangeSizes = [10_000n, 2_000n, 500n, 100n, 10n];
+/** The contract's `NODE_NAME_BYTES_MAX`. */
+const nameLengthMax = 64;
+
+const minted = AbiEvent.getSelector(AbiEvent.fromAbi(membershipAbi, "NodeAccessMinted"));
+const totalMinted = AbiFunction.encodeData(AbiFunction.fromAbi(membershipAbi, "totalMinted"));
+const logsSchema = z.array(
+  z.object({
+    topics: z.tuple([hexSchema, hexCount.transform(BigInt)]).rest(hexSchema),
+    data: hexSchema,
+  }),
+);
+
+type Search = TokenNameSearch & {
+  readonly endpoints: Pick<Endpoints, "call">;
+  readonly contract: string;
+  readonly pauseMs: number;
+  readonly missing: Set<bigint>;
+};
+
+/** The returned function throws ChainError or RpcRefusal if the endpoints do not return even the newest logs. */
+export function tokenNameFinder(
+  endpoints: Pick<Endpoints, "call">,
+  contract: string,
+  { pauseMs, scanRequestsMax }: SearchLimits = defaultLimits,
+): FindTokenNames {
+  const budget = { requests: scanRequestsMax };
+  return async (wanted) => {
+    const search = { ...wanted, endpoints, contract, pauseMs, missing: new Set(wanted.tokenIds) };
+    const hasReadAll = await succeeds(readMints(search, 0n, search.newestBlock));
+    if (hasReadAll) return;
+    const rangeSize = await readNewestMints(search);
+    for (const tokenId of search.missing) {
+      const last = await locateMint(search, tokenId, rangeSize);
+      if (last === null) return await scanBackwards(search, rangeSize, budget);
+      await readMints(search, last - rangeSize + 1n, last);
+    }
+  };
+}
+
+/** Reads the blocks `from` to `to`, both included. */
+async function readMints(search: Search, from: bigint, to: bigint): Promise<void> {
+  const filter = {
+    address: search.contract,
+    topics: [minted],
+    fromBlock: tagOf(from > 0n ? from : 0n),
+    toBlock: tagOf(to),
+  };
+  const answer = await search.endpoints.call("eth_getLogs", [filter]);
+  for (const { topics, data } of answerAs(logsSchema, answer, "eth_getLogs")) {
+    const [name] = AbiParameters.decode([{ type: "string" }], data);
+    search.onName(topics[1], name.slice(0, nameLengthMax));
+    search.missing.delete(topics[1]);
+  }
+}
+
+/** @returns the largest size of a range that the endpoint accepts */
+async function readNewestMints(search: Search): Promise<bigint> {
+  let refusal: unknown;
+  for (const size of rangeSizes) {
+    search.signal.throwIfAborted();
+    try {
+      await readMints(search, search.newestBlock - size + 1n, search.newestBlock);
+      return size;
+    } catch (error) {
+      if (!(error instanceof ChainError && error.fault.code === "chain.tooLarge")) throw error;
+      refusal = error;
+    }
+  }
+  throw refusal;
+}
+
+/** @returns the last block of a range that holds the mint; null if the endpoint lacks the state of old blocks */
+async function locateMint(
+  search: Search,
+  tokenId: bigint,
+  rangeSize: bigint,
+): Promise<bigint | null> {
+  // The token was minted after block `before`, and by block `last`.
+  let [before, last] = [-1n, search.newestBlock];
+  while (last - before > rangeSize) {
+    await pause(search.pauseMs, undefined, { signal: search.signal });
+    const middle = (before + last) / 2n;
+    const count = await countMinted(search, middle).catch(() => null);
+    if (count === null) return null;
+    if (count >= tokenId) last = middle;
+    else before = middle;
+  }
+  return last;
+}
+
+async function countMinted({ endpoints, contract }: Search, block: bigint): Promise<bigint> {
+  const call = { to: contract, data: totalMinted };
+  const answer = await endpoints.call("eth_call", [call, tagOf(block)]);
+  const word = answerAs(hexSchema, answer, "eth_call");
+  // The result is empty before the contract was deployed.
+  return word === "0x" ? 0n : BigInt(word);
+}
+
+async function scanBackwards(
+  search: Search,
+  rangeSize: bigint,
+  budget: { requests: number },
+): Promise<void> {
+  let last = search.newestBlock - rangeSize;
+  while (search.missing.size > 0 && last >= 0n && budget.requests > 0) {
+    budget.requests -= 1;
+    await pause(search.pauseMs, undefined, { signal: search.signal });
+    if (await succeeds(readMints(search, last - rangeSize + 1n, last))) last -= rangeSize;
+  }
+}
+
+function succeeds(request: Promise<void>): Promise<boolean> {
+  return request.then(
+    () => true,
+    () => false,
+  );
+}
