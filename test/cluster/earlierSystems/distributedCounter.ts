@@ -37,11 +37,21 @@ export const distributedCounter: readonly Row[] = [
   row("D1", "/status names one leader", async () => {
     const roles = async () => (await atEach("/status")).map(({ role }) => role).sort();
     await soon(roles).toEqual(["follower", "follower", "leader"]);
+    await soon(async () => {
+      const all = await atEach("/status");
+      const wallet = all.find((one) => one.is_leader)?.wallet_address;
+      return all.map((one) => one.current_leader === wallet && one.last_leader_heartbeat > 0);
+    }).toEqual([true, true, true]);
+    await shows("/status", { total_active_nodes: 3, required_votes: 2 });
   }),
   row("D2", "/counter has what was added", async () => {
     const { value } = await read("/counter");
     await call("POST /increment", { by: 5 });
-    expect(await read("/counter")).toMatchObject({ value: value + 5 });
+    expect(await read("/counter")).toMatchObject({
+      value: value + 5,
+      is_leader: expect.any(Boolean),
+    });
+    await shows("/status", { counter_value: value + 5 }, third);
   }),
   row("D3", "a follower forwards /increment, or names the leader", async () => {
     const asked = async () =>
@@ -55,11 +65,15 @@ export const distributedCounter: readonly Row[] = [
     expect(await pluck("/members", "wallet")).toEqual(members.map(({ wallet }) => wallet));
   }),
   row("D5", "/log has each increment", async () => {
-    const { index, value } = await call("POST /increment");
-    await shows(`/log?from=${index}&limit=1`, { entries: [{ index, result: value }] });
+    const { operation_id: index, new_value: value } = await call("POST /increment");
+    await shows(`/log?from=${index}&limit=1`, {
+      entries: [{ index, result: value }],
+      operations: [{ operation: "increment", new_value: value }],
+      total_operations: 1,
+    });
   }),
   row("D6", "/health is well at every member", async () => {
-    expect(await atEach("/health")).toMatchObject(Array(3).fill({ ok: true }));
+    expect(await atEach("/health")).toMatchObject(Array(3).fill({ ok: true, status: "healthy" }));
   }),
   row("D7", "/wallet-info names the wallet that the contract lists", async () => {
     const { address, instance_id: instanceId } = await read("/wallet-info", here);
@@ -148,6 +162,7 @@ export const distributedCounter: readonly Row[] = [
         await soon(() => statusOf({})).toBe(401);
         await soon(() => statusOf({ authorization: anna })).toBe(403);
         expect(await statusOf({ authorization: root })).toBe(200);
+        expect(await read("/status", there)).toMatchObject({ counter_value: null });
       }),
     ),
   ),

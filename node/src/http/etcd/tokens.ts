@@ -172,6 +172,7 @@ export function shownBy({ authorization: token, origin }: Headers, socket: unkno
  * Finds the user who sends a request. As in etcd, a token takes precedence over the connection's certificate.
  *
  * @param consistency "uncommitted" reads what this node holds, and asks no other
+ * @param mayAskLeader whether a node that does not know the credential first catches up with the leader
  * @returns null for nobody
  * @throws by its promise: EtcdError invalidToken
  */
@@ -179,15 +180,17 @@ export async function identify(
   service: Service,
   { token, socket }: Shown,
   consistency: Consistency = "local",
+  { mayAskLeader = true }: { readonly mayAskLeader?: boolean } = {},
 ): Promise<string | null> {
   if (typeof token !== "string" || token === "") {
-    return userOfCertificate(service, socket, consistency);
+    return userOfCertificate(service, socket, consistency, { mayAskLeader });
   }
   const read = (consistency: Consistency) =>
     service.store.read(consistency, (_store, _at, lookup) => callerOf(lookup, token));
   return read(consistency).catch((error: unknown) => {
     // A node that lags may not know the token's credential yet.
-    if (error instanceof EtcdError && consistency === "local") return read("linearizable");
+    const mayLag = consistency === "local" && mayAskLeader;
+    if (error instanceof EtcdError && mayLag) return read("linearizable");
     throw error;
   });
 }

@@ -9,7 +9,7 @@ import { CallError, overloaded } from "../../runtime/calls/calls.ts";
 import { written } from "../../runtime/proofs/proof.ts";
 import { reasonsIn } from "../../runtime/report/live.ts";
 import { summed } from "../../runtime/report/peersSummed.ts";
-import type { Consistency, LogPage } from "../../runtime/service.ts";
+import type { Consistency, LogPage, LogRecord } from "../../runtime/service.ts";
 import { type Bytes, isWithin } from "../../store/bytes.ts";
 import type { Steps } from "../../store/steps.ts";
 import { networkOfClient } from "../clientAddress.ts";
@@ -20,6 +20,7 @@ import { RequestError } from "../message/problem.ts";
 import { bytesIn, hex, position, readQuery, wholeNumber } from "../message/query.ts";
 import { readableBy, refusedTo, rightsFor } from "../signIn/caller.ts";
 import { endOfCertificate, userOfCertificate } from "../signIn/certificate.ts";
+import { computeAddedFields, withAddedFields } from "./addedFields.ts";
 import { answerFile, answerPage, wantsPage } from "./console.ts";
 import { docsFile, swaggerUi } from "./docs.ts";
 import {
@@ -170,8 +171,9 @@ export const nodeRoutes: readonly Endpoint[] = [
   },
 ];
 
-function status({ service }: AppOptions): Answer {
-  return answerJson(service.status());
+async function status({ service, services }: AppOptions, context: Context): Promise<Answer> {
+  const request = { service, route: "GET /status", shown: shownIn(context) };
+  return answerJson(await withAddedFields(services, request, service.status()));
 }
 
 function members({ service }: AppOptions): Answer {
@@ -187,7 +189,7 @@ function live({ service }: AppOptions): Answer {
   return answerJson({ ...report, reasons: reasonsIn(report) });
 }
 
-async function log({ service, jobs }: Parts, context: Context): Promise<Answer> {
+async function log({ service, services, jobs }: Parts, context: Context): Promise<Answer> {
   const query = readQuery(searchOf(context), ["from", "limit"]);
   const limit = wholeNumber(query, "limit", { min: 1, max: 1_000, otherwise: 100 });
   const latest = Math.max(1, (service.status().commitIndex ?? 0) - limit + 1);
@@ -196,24 +198,32 @@ async function log({ service, jobs }: Parts, context: Context): Promise<Answer> 
     max: Number.MAX_SAFE_INTEGER,
     otherwise: latest,
   });
-  const mayRead = readableBy(await rightsFor(service, shownIn(context)));
-  return jobs.inSteps(logSteps(() => service.log(from, limit, mayRead)));
+  const shown = shownIn(context);
+  const mayRead = readableBy(await rightsFor(service, shown));
+  const { texts, ...page } = await jobs.inSteps(logSteps(() => service.log(from, limit, mayRead)));
+  const added = await computeAddedFields(services, { service, route: "GET /log", shown }, page);
+  const answer = answerJson({ firstIndex: page.firstIndex, lastIndex: page.lastIndex, ...added });
+  return { ...answer, body: `{"entries":[${texts.join(",")}],${answer.body.slice(1)}` };
 }
 
+/** `texts` has each entry as JSON. */
+type EncodedPage = LogPage & { readonly texts: readonly string[] };
+
 /** A page ends early, after the entry with which it has grown as long as the longest answer of the store. */
-function* logSteps(read: () => LogPage): Steps<Answer> {
+function* logSteps(read: () => LogPage): Steps<EncodedPage> {
   const { entries, ...bounds } = read();
+  const taken: LogRecord[] = [];
   const texts: string[] = [];
   let length = 0;
   for (const entry of entries) {
     const { body } = answerJson(entry);
+    taken.push(entry);
     texts.push(body);
     length += body.length;
     if (length > rangeBytesMax) break;
     yield;
   }
-  const answer = answerJson(bounds);
-  return { ...answer, body: `{"entries":[${texts.join(",")}],${answer.body.slice(1)}` };
+  return { ...bounds, entries: taken, texts };
 }
 
 async function receipt({ service }: AppOptions, context: Context): Promise<Answer> {
@@ -258,9 +268,10 @@ async function health({ service, services }: AppOptions, context: Context): Prom
   const away = service.status().away?.map(({ part }) => part);
   const more = { ...(away && { away }), ...details };
   const now = service.health();
+  if (!now.ok) throw new RequestError({ code: "node.unhealthy", more }, now.reason);
+  const request = { service, route: "GET /health", shown: shownIn(context) };
   // The field `health` is for monitors of etcd.
-  if (now.ok) return answerJson({ ...now, health: "true", ...more });
-  throw new RequestError({ code: "node.unhealthy", more }, now.reason);
+  return answerJson(await withAddedFields(services, request, { ...now, health: "true", ...more }));
 }
 
 /** Others only reserve keys. */

@@ -105,7 +105,10 @@ function operationOf(route: Described, routes: readonly Described[]): Json {
   const { path, about, alias, declared } = route;
   // References are relative to their place in the document.
   const taken = (to: string) => takenBy({ ...routeOf(routes, to), method: route.method, path });
-  const own = alias === undefined ? takenBy(route) : takenByAlias(alias, taken);
+  const own =
+    alias === undefined
+      ? describeAddedFields(takenBy(route), route, routes)
+      : takenByAlias(alias, taken);
   const names = [...path.matchAll(/\{(\w+)\}/g)].map(([, name]) => name);
   const inPath = names.map((name) => ({ name, in: "path", required: true, schema: text }));
   const parameters = [...inPath, ...own.parameters];
@@ -118,6 +121,25 @@ function operationOf(route: Described, routes: readonly Described[]): Json {
     ...(body === null ? {} : { requestBody: body }),
     responses: { ...answers, default: { $ref: "#/components/responses/Problem" } },
   };
+}
+
+/** Adds the fields that services declare for this route to the description of its response. */
+function describeAddedFields(taken: Taken, route: Described, routes: readonly Described[]): Taken {
+  const { method, path, declared } = route;
+  const name = declared?.call.route ?? `${method} ${path}`;
+  const sources = declared === undefined ? routes : [route];
+  const services = new Set(sources.flatMap((one) => one.declared?.definition ?? []));
+  const shapes = [...services].flatMap(({ options }) => {
+    return options.addedFields?.[name]?.schema.shape ?? [];
+  });
+  if (shapes.length === 0) return taken;
+  const place = ["paths", path, method.toLowerCase(), "responses", "200", "content", jsonType];
+  const returns = declared?.call.options.returns;
+  const added = z.looseObject(Object.assign({}, ...shapes));
+  const whole = returns instanceof z.ZodObject ? added.extend(returns.shape) : added;
+  const content = { [jsonType]: { schema: schemaOf(whole, "output", [...place, "schema"]) } };
+  const description = "Its own fields, and those that clients of an earlier system read.";
+  return { ...taken, answers: { 200: { description, content } } };
 }
 
 function routeOf(routes: readonly Described[], to: string): Described {

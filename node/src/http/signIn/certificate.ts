@@ -18,6 +18,7 @@ export async function userOfCertificate(
   service: Service,
   socket: unknown,
   consistency: Consistency = "local",
+  { mayAskLeader = true }: { readonly mayAskLeader?: boolean } = {},
 ): Promise<string | null> {
   if (!(socket instanceof TLSSocket)) return null;
   const shown = shownOn(socket);
@@ -26,7 +27,7 @@ export async function userOfCertificate(
   const secretBy = (consistency: Consistency) =>
     service.store.read(consistency, (_store, _at, lookup) => lookup(secretKey));
   // A node that lags may not know the members' secret yet.
-  const isLast = consistency !== "local";
+  const isLast = consistency !== "local" || !mayAskLeader;
   const secret = (await secretBy(consistency)) ?? (isLast ? null : await secretBy("linearizable"));
   if (secret === null) return null;
   if (shown.checked?.secret !== secret) {

@@ -1,5 +1,6 @@
 /** A number that only grows: the shortest example of a service. */
 import { service, value, z } from "../../framework/service.ts";
+import { originalFields } from "./originalFields.ts";
 
 const most = Number.MAX_SAFE_INTEGER;
 
@@ -9,7 +10,7 @@ export const counter = service(
     // The key to which the counter of version 0.1 was migrated.
     total: value(z.int().min(0).max(most), { key: "dstack-cluster/counter" }),
   },
-  { endsSurely: true },
+  { endsSurely: true, addedFields: originalFields },
 )
   .command(
     "POST /increment",

@@ -1,0 +1,102 @@
+/** Adds the fields that services declare for clients of earlier systems (framework/addedFields.ts) to responses. */
+import { ClusterError } from "../../errors.ts";
+import type { AddedFieldsContext, AnsweringNode } from "../../framework/addedFields.ts";
+import type { AnyService } from "../../framework/anyService.ts";
+import { answerQuery } from "../../framework/query.ts";
+import { within } from "../../runtime/hosting/serviceHost.ts";
+import type { Service } from "../../runtime/service.ts";
+import { identify, type Shown } from "../etcd/tokens.ts";
+
+/** A request at this node. `shown` has the caller's credentials. */
+export type RouteRequest = {
+  readonly service: Service;
+  readonly route: string;
+  readonly shown: Shown;
+};
+
+/** @returns the fields that these services add to the route's response, except those that it has already */
+export async function computeAddedFields(
+  services: readonly AnyService[],
+  request: RouteRequest,
+  response: object,
+): Promise<Readonly<Record<string, unknown>>> {
+  const added: Record<string, unknown> = {};
+  for (const definition of services) {
+    const declared = definition.options.addedFields?.[request.route];
+    if (declared === undefined) continue;
+    const fields = await declared.compute(response as never, createContext(definition, request));
+    for (const [name, value] of Object.entries(fields)) {
+      if (!Object.hasOwn(response, name)) added[name] = value;
+    }
+  }
+  return added;
+}
+
+/** @returns the response followed by the added fields */
+export async function withAddedFields(
+  services: readonly AnyService[],
+  request: RouteRequest,
+  response: object,
+): Promise<object> {
+  return { ...response, ...(await computeAddedFields(services, request, response)) };
+}
+
+function createContext(definition: AnyService, request: RouteRequest): AddedFieldsContext {
+  return {
+    node: () => describeNode(request.service),
+    leaderHeardAtMs() {
+      const ageMs = findLeaderAgeMs(request.service);
+      return ageMs === null ? null : Date.now() - ageMs;
+    },
+    // A route such as /status must answer whatever went wrong here. The query's own route reports the reason.
+    query: (route) => queryLocally(definition, { ...request, route }).catch(() => null),
+  };
+}
+
+function describeNode(service: Service): AnsweringNode {
+  const { node, role, leader, term, members, quorum } = service.status();
+  return {
+    instanceId: node.instanceId,
+    wallet: node.wallet,
+    isLeader: role === "leader",
+    leader: leader?.wallet ?? null,
+    term,
+    members,
+    quorum,
+  };
+}
+
+/** @returns the time since this node heard from the leader: 0 at the leader, null if none is known */
+function findLeaderAgeMs(service: Service): number | null {
+  try {
+    return service.members().find(({ role }) => role === "leader")?.lastHeardMs ?? null;
+  } catch (error) {
+    // The node is starting or stopping.
+    if (error instanceof ClusterError) return null;
+    throw error;
+  }
+}
+
+/** Reads the store directly, because `service.query` waits for its turn behind other clients' calls. */
+async function queryLocally(
+  definition: AnyService,
+  { service, route, shown }: RouteRequest,
+): Promise<unknown> {
+  const call = definition.calls.find((one) => one.kind === "query" && one.route === route);
+  if (call === undefined) return null;
+  const caller = await identify(service, shown, "local", { mayAskLeader: false });
+  const { term, appliedIndex } = service.status();
+  const seen = {
+    term: term ?? 0,
+    index: appliedIndex ?? 0,
+    consistency: "local" as const,
+    ageMs: findLeaderAgeMs(service),
+  };
+  const chain = () => service.at(definition).chain;
+  const { status, value } = await service.store.read("local", (store, at, lookup) => {
+    const local = { store, at, lookup, seen, nowMs: Date.now(), chain };
+    const input = { params: {}, query: null, caller };
+    return within(definition, () => answerQuery(definition, call, input, local));
+  });
+  return status === 200 ? value : null;
+}
