@@ -192,7 +192,12 @@ export type StoreAccess = {
     request: Omit<Request, "idempotencyKey">,
     signal: Pick<AbortSignal, "aborted">,
   ): Promise<Placed>;
-  read<Value>(consistency: Consistency, read: Read<Value>): Promise<Value>;
+  /** @param options a linearizable read waits for a leader, unless the caller has a deadline of its own */
+  read<Value>(
+    consistency: Consistency,
+    read: Read<Value>,
+    options?: { readonly waitsForLeader: boolean },
+  ): Promise<Value>;
   /** Calls `listener` whenever more is committed here. @returns a function that stops this */
   subscribe(listener: () => void): () => void;
   size(): StoreSize;
@@ -235,8 +240,17 @@ export type NodePosition = {
 
 export type Service = {
   readonly store: StoreAccess;
-  /** Sends a request to the leader. @param forward whether this node may pass it on if it does not lead */
-  command(request: Request, forward: boolean): Promise<Placed>;
+  /**
+   * Sends a request to the leader.
+   *
+   * @param forward whether this node may wait for a leader and pass the request on
+   * @param client if it aborts while the request waits for a leader, the request is dropped
+   */
+  command(
+    request: Request,
+    forward: boolean,
+    client?: Pick<AbortSignal, "aborted">,
+  ): Promise<Placed>;
   query<Value>(consistency: Consistency, query: Query<Value>): Promise<Value>;
   status(): NodeStatus;
   /** The part of the status that every answer of etcd's API carries. It is cheap to ask for. */

@@ -23,10 +23,14 @@ const waitingMax = 10_000;
 /** Anybody may ask. If a missing lease made a log entry, strangers could fill the log. */
 export async function lookFor(call: Call, lease: Bytes) {
   const look = (consistency: "local" | "linearizable") =>
-    call.service.store.read(consistency, ({ system }, at) => ({
-      isGranted: versionAt(system, recordKeyOf(lease), at.system) !== null,
-      revision: at.data,
-    }));
+    call.service.store.read(
+      consistency,
+      ({ system }, at) => ({
+        isGranted: versionAt(system, recordKeyOf(lease), at.system) !== null,
+        revision: at.data,
+      }),
+      { waitsForLeader: false },
+    );
   const seen = await look("local");
   return seen.isGranted ? seen : await withLeader(call, () => look("linearizable"));
 }

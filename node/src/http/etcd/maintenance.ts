@@ -78,7 +78,7 @@ async function hashKeys({ service, signal }: Call, requested: number) {
   // A linearizable read lets members that are asked in turn answer for the same revision. A member that is cut off
   // answers from its own store.
   const { store, compacted, revision } = await service.store
-    .read("linearizable", begin)
+    .read("linearizable", begin, { waitsForLeader: false })
     .catch(() => service.store.read("local", begin));
   const hash = await clientWork.runSteps(hashSteps(store, revision, signal));
   return { header: create(header, { revision }), hash, compact_revision: compacted };

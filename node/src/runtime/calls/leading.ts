@@ -31,6 +31,18 @@ export function servingLeader(replica: Replica | null): MemberId | null {
   return isCurrent ? following.leader.member : null;
 }
 
+/**
+ * The leader to which a follower forwards calls now; null if there is none. A write to a silent leader would have an
+ * unknown outcome, whereas one that was never sent can go to the next leader.
+ */
+export function reachableLeader(replica: Replica): Boot | null {
+  const { following, peers, nowMs, setup } = replica;
+  if (following === null || servingLeader(replica) !== following.leader.member) return null;
+  const isConnected = peers.get(following.leader.bootKey)?.connected === true;
+  const isSilent = nowMs - following.heardMs > setup.suspectAfterMs / 2;
+  return isConnected && !isSilent ? following.leader : null;
+}
+
 export type Serving = Boot & {
   readonly term: Term;
   readonly mandate: Mandate;

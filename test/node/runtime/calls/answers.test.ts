@@ -90,27 +90,72 @@ test("a follower asks its leader once for all linearizable reads of a turn", asy
   expect(asked).toHaveLength(2);
 });
 
-test("a leader that declines is told to every reader", async () => {
-  const fault = { code: "leader.unknown" } as const;
-  const service = serviceAt(async () => ({ kind: "failed", fault }));
-  const reads = [1, 2].map(() => service.query("linearizable", count));
-  expect(await Promise.allSettled(reads)).toMatchObject([
-    { status: "rejected", reason: { fault } },
-    { status: "rejected", reason: { fault } },
-  ]);
-});
+const committed: PeerResponse = {
+  kind: "committed",
+  index: 7,
+  term: term(2),
+  result: new Uint8Array(),
+};
 
-test("a call whose leader was replaced ends: a write's fate is open, a read's is not", async () => {
+test.each([
+  { code: "leader.unknown" },
+  { code: "node.unavailable", reason: "the node is stopping" },
+] as const)(
+  "a follower sends reads and writes again that the leader declined with $code",
+  async (fault) => {
+    const declined = new Set<string>();
+    const service = serviceAt(async (_to, { kind }) => {
+      if (declined.has(kind)) return kind === "command" ? committed : readIndex;
+      declined.add(kind);
+      return { kind: "failed", fault };
+    });
+    const calls = [service.command(request, true), service.query("linearizable", count)];
+    expect(await Promise.all(calls)).toMatchObject([{ index: 7 }, { value: null }]);
+  },
+);
+
+/** The first call is lost with its leader. */
+function losingOneCall(): Service {
+  let isReplaced = false;
   const forwarded: Forwarded = {
-    until: () => Promise.reject(new CallError({ code: "leader.lost" }, "replaced")),
+    async until(_leader, answer) {
+      if (isReplaced) return await answer;
+      isReplaced = true;
+      throw new CallError({ code: "leader.lost" }, "replaced");
+    },
     sweep: () => undefined,
   };
-  const service = serviceAt(() => new Promise(() => undefined), forwarded);
-  const write = service.command(request, true);
-  expect(await Promise.allSettled([write, service.query("linearizable", count)])).toMatchObject([
-    { status: "rejected", reason: { fault: { code: "leader.lost" } } },
-    { status: "rejected", reason: { fault: { code: "leader.unknown" } } },
-  ]);
+  return serviceAt(
+    async (_to, { kind }) => (kind === "command" ? committed : readIndex),
+    forwarded,
+  );
+}
+
+test("a call that is lost with its leader is sent again, unless it could be applied twice", async () => {
+  expect(await losingOneCall().query("linearizable", count)).toMatchObject({ value: null });
+  const withKey = { ...request, idempotencyKey: "order-17" };
+  expect(await losingOneCall().command(withKey, true)).toMatchObject({ index: 7 });
+  const fault = { code: "leader.lost" };
+  await expect(losingOneCall().command(request, true)).rejects.toMatchObject({ fault });
+});
+
+test("a write that must not be forwarded does not wait for a leader", async () => {
+  const leaderless = { ...followerOfA(), following: null };
+  const service = serviceAt(() => expect.unreachable(), createForwarded(nowMs), leaderless);
+  const fault = { code: "leader.unknown" };
+  await expect(service.command(request, false)).rejects.toMatchObject({ fault });
+});
+
+test("a follower keeps a write instead of forwarding it to a leader that has fallen silent", async () => {
+  const asked: string[] = [];
+  const ask: Peers["request"] = async (_to, { kind }) => {
+    asked.push(kind);
+    return committed;
+  };
+  const service = serviceAt(ask, createForwarded(nowMs), { ...followerOfA(), nowMs: 600 });
+  const fault = { code: "leader.unknown" };
+  await expect(service.command(request, true, { aborted: true })).rejects.toMatchObject({ fault });
+  expect(asked).toEqual([]);
 });
 
 test("a local read asks nobody", async () => {
