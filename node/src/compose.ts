@@ -14,7 +14,7 @@ import { clientTls } from "./parts/clientTls.ts";
 import { askGuestAgent, isInHostsHand } from "./parts/enclave.ts";
 import { becomeMember, placeForServices } from "./parts/member.ts";
 import type { NodeOptions, NodeParts } from "./parts/nodeParts.ts";
-import { meetPeers } from "./parts/peers.ts";
+import { meetPeers, monitorEndpoints } from "./parts/peers.ts";
 import { startDaemons } from "./runtime/hosting/daemons.ts";
 import { newNodeState } from "./runtime/nodeState.ts";
 import { sha256Chain } from "./storage/digest.ts";
@@ -104,6 +104,7 @@ async function join(parts: NodeParts, clients: Clients): Promise<void> {
   parts.callContract = chain.callContract;
 
   const member = await becomeMember(parts, enclave, chain);
+  const endStart = member.peerEvents.attesting(enclave.wallet.address);
   const here = placeForServices(parts, enclave, chain, member, clients);
   nodeState.here = here;
 
@@ -121,6 +122,8 @@ async function join(parts: NodeParts, clients: Clients): Promise<void> {
   watch.refresh();
 
   startDaemons({ services, at: here.at, log: log.child({ part: "services" }), signal });
+  monitorEndpoints(parts, member);
+  endStart();
 }
 
 async function stop(

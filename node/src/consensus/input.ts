@@ -16,6 +16,18 @@ export type ViewRead = { readonly kind: "view"; readonly view: ContractView };
 export type Registered = { readonly kind: "registered" };
 /** All boots that attestation refuses at this moment. This one may be among them. */
 export type Attested = { readonly kind: "attested"; readonly refused: readonly BootKey[] };
+/**
+ * The members with which this boot is exchanging quotes at this moment. Its own member is among them until it has
+ * started and verified its own quote.
+ */
+export type Attesting = { readonly kind: "attesting"; readonly members: readonly MemberId[] };
+/** The result of probing the endpoints at which members serve clients. */
+export type EndpointsProbed = {
+  readonly kind: "endpoints-probed";
+  /** The leader, if its endpoint has not responded for too long. */
+  readonly unreachableLeader: MemberId | null;
+  readonly reachable: readonly MemberId[];
+};
 /** Messages can now reach this boot, until it is `disconnected`. */
 export type Connected = { readonly kind: "connected"; readonly boot: Boot };
 export type Disconnected = { readonly kind: "disconnected"; readonly boot: Boot };
@@ -81,6 +93,8 @@ export type Input =
   | ViewRead
   | Registered
   | Attested
+  | Attesting
+  | EndpointsProbed
   | Connected
   | Disconnected
   | Answers

@@ -26,6 +26,7 @@ export function attestBoots(
   member: Member,
 ): NodeAttestation {
   const { tcbStatusesAllowed } = config;
+  const endOwnAttestation = member.peerEvents.attesting(enclave.wallet.address);
   const attestation = openAttestation({
     ...config,
     settings: {
@@ -39,6 +40,7 @@ export function attestBoots(
     newestView: () => member.chainView()?.view ?? null,
     onOwnProof: (problem) => {
       nodeState.attestation = problem;
+      if (problem === null) endOwnAttestation();
     },
     onCollateral: nodeState.dependencies.add("PCCS", withoutPccs),
     log: log.child({ part: "attestation" }),

@@ -1,10 +1,13 @@
 import type { ClusterChain } from "../chain/chain.ts";
 import { hasStreams } from "../config/sharedPorts.ts";
+import { reachableLeader } from "../runtime/calls/leading.ts";
+import { createEndpointMonitor, probeEveryMs } from "../runtime/endpointMonitor.ts";
 import type { Member } from "../runtime/member.ts";
 import type { Peers } from "../runtime/ports.ts";
 import { sha256Chain } from "../storage/digest.ts";
 import type { Enclave } from "../tee/own/enclave.ts";
 import { openPeers } from "../transport/peers.ts";
+import { createEndpointProbe } from "../transport/probeEndpoint.ts";
 import type { NodeAttestation } from "./attestation.ts";
 import type { NodeParts } from "./nodeParts.ts";
 
@@ -35,4 +38,16 @@ export async function meetPeers(
   });
   streams?.startStreams(parts, member, peers.forStreams);
   return peers;
+}
+
+/** Probes the leader's client endpoint until the node stops. */
+export function monitorEndpoints({ config, signal }: NodeParts, member: Member): void {
+  const probeRound = createEndpointMonitor({
+    probe: createEndpointProbe(config.httpPort),
+    members: () => member.chainView()?.view.members ?? [],
+    leader: () => reachableLeader(member.runner.replica())?.member ?? null,
+    report: member.runner.input,
+  });
+  const timer = setInterval(probeRound, probeEveryMs).unref();
+  signal.addEventListener("abort", () => clearInterval(timer), { once: true });
 }

@@ -4,6 +4,7 @@ import type { Boot, BootKey, MemberId } from "../consensus/state/ids.ts";
 import { membersInPlay, type Replica } from "../consensus/state/replica.ts";
 import { memberOf } from "../consensus/state/roster.ts";
 import { describe, reasonOf } from "../errors.ts";
+import { trackAttesting } from "./attesting.ts";
 import { CallError, type Calls } from "./calls/calls.ts";
 import { statementOf } from "./contract/statements.ts";
 import type { MemberOptions } from "./member.ts";
@@ -76,6 +77,7 @@ export function peerEventsFor(runner: Runner, calls: Calls, options: MemberOptio
       runner.input({ kind: "disconnected", boot: to });
     },
     answers: (boot, answers) => runner.input({ kind: "answers", boot, answers }),
+    attesting: trackAttesting(runner.input),
     unlisted: hurryView,
     message(from, message) {
       if (message.kind !== "no-confidence" && message.kind !== "removal") deliver(from, message);

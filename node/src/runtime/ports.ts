@@ -252,6 +252,8 @@ export type PeerEvents = {
   readonly disconnected: (boot: Boot) => void;
   /** A connected boot no longer answers pings, or answers them again. */
   readonly answers: (boot: Boot, answers: boolean) => void;
+  /** This boot has begun to exchange quotes with that member. @returns a function to call at the end */
+  readonly attesting: (member: MemberId) => () => void;
   /** A node was refused because it is not in the roster. The contract may list it by now. */
   readonly unlisted: () => void;
   readonly message: (from: Boot, message: Message) => void;

@@ -312,3 +312,15 @@ test("an address that is taken is said so", async () => {
   const a = await startPeer(alice);
   await expect(startPeer(bob, { port: a.peers.port })).rejects.toThrow("cannot listen for peers");
 });
+
+test("a member counts as being attested until its quote is verified", async () => {
+  const verified = Promise.withResolvers<typeof appraisal>();
+  const a = await startPeer(alice, { verify: () => verified.promise });
+  const b = await startPeer(bob);
+  a.peers.setRoster([b.address]);
+  b.peers.setRoster([a.address]);
+  await eventually(() => a.attesting.has(bob) && b.attesting.has(alice));
+  verified.resolve(appraisal);
+  await eventually(() => a.connected.length === 1 && b.connected.length === 1);
+  expect([...a.attesting, ...b.attesting]).toEqual([]);
+});

@@ -54,6 +54,7 @@ export async function startPeer(self: MemberId, options: Partial<PeersOptions> =
   const disconnected: Boot[] = [];
   const messages: { readonly from: Boot; readonly message: Message }[] = [];
   const unlisted = { count: 0 };
+  const attesting = new Set<MemberId>();
   const answering: boolean[] = [];
   const counts = new Map<string, number>();
   const { log, lines } = recordingLog();
@@ -74,6 +75,10 @@ export async function startPeer(self: MemberId, options: Partial<PeersOptions> =
       connected: (boot) => connected.push(boot),
       disconnected: (boot) => disconnected.push(boot),
       answers: (_boot, isAnswering) => answering.push(isAnswering),
+      attesting(member) {
+        attesting.add(member);
+        return () => attesting.delete(member);
+      },
       unlisted: () => {
         unlisted.count += 1;
       },
@@ -108,6 +113,7 @@ export async function startPeer(self: MemberId, options: Partial<PeersOptions> =
     rejected,
     dropped,
     unlisted,
+    attesting,
   };
 }
 

@@ -28,6 +28,11 @@ export function describeInput(input: Input, nameOf: NameOf): Line {
     }
     case "attested":
       return () => `attestation refuses ${input.refused.map(nameOf).join(" ") || "nobody"}`;
+    case "attesting":
+      return () =>
+        `waits for the attestation of ${input.members.map(letterOf).join(" ") || "nobody"}`;
+    case "endpoints-probed":
+      return () => `the endpoint of ${letterOf(input.unreachableLeader)} is unreachable`;
     case "connected":
     case "disconnected":
       return () => `${input.kind} to ${nameOf(input.boot.bootKey)}`;

@@ -28,6 +28,7 @@ import {
   withProgress,
 } from "../state/replica.ts";
 import type { Roster } from "../state/roster.ts";
+import { onFirstChannel } from "./attestationGrace.ts";
 import { setAsideFetched } from "./fetch.ts";
 import { prepareOf, tryToAdopt } from "./takeover.ts";
 
@@ -43,7 +44,7 @@ export function onConnected(replica: Replica, boot: Boot): Step {
     heardAwakeMs: replica.awakeMs,
     report: known?.report ?? null,
   };
-  const met = withPeer(replica, peer);
+  const met = withPeer(known === undefined ? onFirstChannel(replica, boot) : replica, peer);
   const { own } = met.certification;
   const effects = [sayReport(met, boot), ...(own === null ? [] : [signatureTo(boot, own, false)])];
   return andThen(emit(met, ...effects), (greeted) => attend(greeted, peer));
@@ -99,7 +100,7 @@ export function onReport(replica: Replica, from: Boot, report: Report): Step {
 export function noteHeard(replica: Replica, from: Boot): Replica {
   const known = replica.peers.get(from.bootKey);
   if (known === undefined) {
-    return withPeer(replica, {
+    return withPeer(onFirstChannel(replica, from), {
       boot: from,
       connected: false,
       answers: true,

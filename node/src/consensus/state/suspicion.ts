@@ -8,10 +8,15 @@ import type { Mandate, MemberId } from "./ids.ts";
 /** A vote as it was last repeated. */
 export type Vote = { readonly message: NoConfidence; readonly heardAwakeMs: number };
 
+/** `not-serving`: the leader has not begun to serve, or reports that it has no quorum. */
+export type Cause = "silent" | "not-serving" | "endpoint-unreachable";
+
 /** This replica's opinion of the current leader, and the votes of others. */
 export type Suspicion = {
   readonly mandate: Mandate;
   /** When the view first showed this mandate. */
+  readonly mandateSeenMs: number;
+  /** The start of the timeout for its leader to serve. It moves while the chain or attestation holds that up. */
   readonly mandateSeenAwakeMs: number;
   /**
    * Number of successive mandates whose leader never became active. Each doubles the
@@ -23,6 +28,8 @@ export type Suspicion = {
    */
   readonly idleLeaders: ReadonlySet<MemberId>;
   readonly sinceMs: number | null;
+  /** Why it suspects the leader; null if it does not. */
+  readonly cause: Cause | null;
   readonly ownVote: NoConfidence | null;
   readonly signingMs: number;
   readonly toldMs: number;
@@ -50,15 +57,17 @@ export function leaderTimeoutMs(suspectAfterMs: number, { idleMandates }: Suspic
 
 export function noSuspicion(
   mandate: Mandate,
-  mandateSeenAwakeMs: number,
+  seen: { readonly nowMs: number; readonly awakeMs: number },
   { idleMandates, idleLeaders }: Pick<Suspicion, "idleMandates" | "idleLeaders">,
 ): Suspicion {
   return {
     mandate: mandate,
-    mandateSeenAwakeMs,
+    mandateSeenMs: seen.nowMs,
+    mandateSeenAwakeMs: seen.awakeMs,
     idleMandates,
     idleLeaders,
     sinceMs: null,
+    cause: null,
     ownVote: null,
     signingMs: Number.NEGATIVE_INFINITY,
     toldMs: Number.NEGATIVE_INFINITY,

@@ -68,5 +68,7 @@ export function isCalm(replica: Replica): boolean {
   const { view, status, suspicion, leadership, awakeMs, setup } = replica;
   const isSettled = view?.confirmed === true && serving(replica)?.mandate === view.mandate;
   const isHeard = leadership === null || awakeMs - leadership.quorumAwakeMs <= setup.suspectAfterMs;
-  return isSettled && isHeard && status === "normal" && suspicion.sinceMs === null;
+  // A member that alone cannot reach the leader's endpoint may vote for days, and nothing follows from that.
+  const isAlone = suspicion.cause === "endpoint-unreachable" && suspicion.quorumMs === null;
+  return isSettled && isHeard && status === "normal" && (suspicion.sinceMs === null || isAlone);
 }

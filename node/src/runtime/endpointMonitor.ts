@@ -1,0 +1,75 @@
+/**
+ * Checks that clients can reach the leader, by probing the endpoint that it has registered. While that fails, it also
+ * probes the other members, because only one that can be reached may take over (protocol.md, 8.16).
+ *
+ * Time is counted in rounds, so that a pause of this node does not count against the leader.
+ */
+import type { EndpointsProbed } from "../consensus/input.ts";
+import { endpointTimeoutMs } from "../consensus/leadership/clientEndpoints.ts";
+import type { MemberId } from "../consensus/state/ids.ts";
+import type { MemberRecord } from "./ports.ts";
+
+/** Resolves with whether the member's client endpoint responded within `timeoutMs`. It never rejects. */
+export type ProbeEndpoint = (member: MemberRecord, timeoutMs: number) => Promise<boolean>;
+
+export type EndpointMonitorOptions = {
+  readonly probe: ProbeEndpoint;
+  readonly members: () => readonly MemberRecord[];
+  /** The leader that this node hears and follows; null if there is none. */
+  readonly leader: () => MemberId | null;
+  readonly report: (input: EndpointsProbed) => void;
+};
+
+export const probeEveryMs = 2_000;
+/** The leader's endpoint is unreachable when no probe was answered for so many rounds. */
+const silentRoundsMin = endpointTimeoutMs / probeEveryMs;
+/** A successor must have answered within so many rounds. */
+const successorRoundsMax = 2;
+/**
+ * Anyone who can flood a leader's endpoint can have it replaced, and each election costs gas. So each report within
+ * this many rounds, an hour, doubles the time until the next.
+ */
+const backoffRounds = 1_800;
+
+/** @returns the function to call every `probeEveryMs` */
+export function createEndpointMonitor(options: EndpointMonitorOptions): () => void {
+  const { probe, members, report } = options;
+  const answeredIn = new Map<MemberId, number>();
+  let round = 0;
+  let watched: MemberId | null = null;
+  let watchedSince = 0;
+  let isReported = false;
+  /** The rounds in which earlier reports ended. */
+  let recentReports: readonly number[] = [];
+
+  function send(member: MemberRecord): void {
+    void probe(member, endpointTimeoutMs).then((hasAnswered) => {
+      if (hasAnswered) answeredIn.set(member.id, round);
+    });
+  }
+
+  function reportUnreachable(unreachableLeader: MemberId | null): void {
+    if (unreachableLeader === null && !isReported) return;
+    isReported = unreachableLeader !== null;
+    if (!isReported) recentReports = [...recentReports, round];
+    const reachable = [...answeredIn]
+      .filter(([, answered]) => round - answered <= successorRoundsMax)
+      .map(([id]) => id);
+    report({ kind: "endpoints-probed", unreachableLeader, reachable });
+  }
+
+  return () => {
+    round += 1;
+    const leader = options.leader();
+    if (leader !== watched) {
+      watched = leader;
+      watchedSince = round;
+      reportUnreachable(null);
+    }
+    if (leader === null) return;
+    recentReports = recentReports.filter((ended) => round - ended < backoffRounds);
+    const silentRounds = round - Math.max(watchedSince, (answeredIn.get(leader) ?? 0) + 1);
+    reportUnreachable(silentRounds >= silentRoundsMin * 2 ** recentReports.length ? leader : null);
+    for (const member of members()) if (member.id === leader || silentRounds > 1) send(member);
+  };
+}

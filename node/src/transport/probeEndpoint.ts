@@ -1,0 +1,58 @@
+/** Calls a member's client endpoint as a new client would, to learn whether it can be reached there. */
+import { request as requestHttp } from "node:http";
+import { request as requestHttps } from "node:https";
+import type { ProbeEndpoint } from "../runtime/endpointMonitor.ts";
+import type { MemberRecord } from "../runtime/ports.ts";
+import { targetOf } from "./dialler.ts";
+
+const requestId = "endpoint-probe";
+
+/** @param ownPort the port on which this node listens for clients */
+export function createEndpointProbe(ownPort: number): ProbeEndpoint {
+  return (member, timeoutMs) => {
+    const url = findProbeUrl(member, ownPort);
+    if (url === null) return Promise.resolve(false);
+    return new Promise((resolve) => {
+      const request = (url.protocol === "https:" ? requestHttps : requestHttp)(url, {
+        agent: false,
+        headers: { "x-request-id": requestId },
+        // Most members make their own certificates. The probe carries no secret, and decides only who is voted for.
+        rejectUnauthorized: false,
+      });
+      const timer = setTimeout(() => request.destroy(), timeoutMs).unref();
+      request.on("socket", (socket) => socket.unref());
+      request.on("response", ({ statusCode, headers }) => {
+        // A gateway whose node is unreachable responds with an error of its own. A node repeats the request's id.
+        const isGatewayError = statusCode === 502 || statusCode === 504;
+        resolve(headers["x-request-id"] === requestId && !isGatewayError);
+        request.destroy();
+      });
+      request.on("error", () => resolve(false));
+      request.on("close", () => {
+        clearTimeout(timer);
+        resolve(false);
+      });
+      request.end();
+    });
+  };
+}
+
+/**
+ * A member in another container may register a loopback address, which its host publishes. From here that address
+ * leads to this container, so the member is probed at its peer address, on the port that this node uses too.
+ */
+export function findProbeUrl(
+  { endpoint, peerEndpoint }: Pick<MemberRecord, "endpoint" | "peerEndpoint">,
+  ownPort: number,
+): URL | null {
+  const url = URL.parse("/health", endpoint);
+  if (url === null || (url.protocol !== "http:" && url.protocol !== "https:")) return null;
+  const peerHost = targetOf(peerEndpoint)?.host;
+  if (peerHost === undefined || isLoopback(peerHost) || !isLoopback(url.hostname)) return url;
+  const host = peerHost.includes(":") ? `[${peerHost}]` : peerHost;
+  return URL.parse(`${url.protocol}//${host}:${ownPort}/health`);
+}
+
+function isLoopback(host: string): boolean {
+  return host === "localhost" || host === "::1" || /^127(\.\d+){3}$/.test(host);
+}

@@ -1,0 +1,87 @@
+/** protocol.md, 8.15: time that attestation takes does not count against a leader that has yet to serve. */
+import { expect, test } from "vitest";
+import type { Input } from "../../../../node/src/consensus/input.ts";
+import { attestationGraceMs } from "../../../../node/src/consensus/leadership/attestationGrace.ts";
+import type { Boot } from "../../../../node/src/consensus/state/ids.ts";
+import type { Replica } from "../../../../node/src/consensus/state/replica.ts";
+import { step } from "../../../../node/src/consensus/step.ts";
+import { a, b, c } from "../boots.ts";
+import {
+  appendOf,
+  bootOf,
+  connect,
+  hear,
+  registered,
+  reportOf,
+  rosterOfBoots,
+  takeAll,
+  tick,
+  viewOf,
+} from "../support.ts";
+
+const view = viewOf(rosterOfBoots([a, b, c]), 1, a);
+const attesting = (...boots: readonly Boot[]): Input => ({
+  kind: "attesting",
+  members: boots.map(({ member }) => member),
+});
+
+/** Ticks every 100 ms, with the inputs that are due. @returns when the replica first acts against the leader */
+function firstActionMs(start: Replica, inputsAt: (ms: number) => readonly Input[]): number | null {
+  let replica = start;
+  for (let ms = 0; ms <= 2 * attestationGraceMs; ms += 100) {
+    const ticked = step(replica, tick(ms));
+    if (ticked.effects.some(({ kind }) => kind === "sign-vote" || kind === "hand-over")) return ms;
+    replica = takeAll(ticked.replica, inputsAt(ms)).replica;
+  }
+  return null;
+}
+
+const at =
+  (inputs: Readonly<Record<number, readonly Input[]>>) =>
+  (ms: number): readonly Input[] =>
+    inputs[ms] ?? [];
+const follower = registered(b, view, []);
+
+test("8.15 a member votes against a first leader that is absent after two suspicion times", () => {
+  expect(firstActionMs(follower, at({}))).toBe(2_100);
+});
+
+test.each([
+  ["its own start or attestation", b],
+  ["the exchange of quotes with the leader", a],
+])("8.15 the timeout stands still during %s", (_name, boot) => {
+  expect(firstActionMs(follower, at({ 500: [attesting(boot)], 20500: [attesting()] }))).toBe(
+    22_100,
+  );
+});
+
+test("8.15 the attestation of another follower does not excuse the leader", () => {
+  expect(firstActionMs(follower, at({ 0: [attesting(c)] }))).toBe(2_100);
+});
+
+test("8.15 attestation that never ends delays the vote by one minute", () => {
+  expect(firstActionMs(follower, at({ 0: [attesting(a)] }))).toBe(attestationGraceMs + 2_100);
+});
+
+test("8.15 the timeout restarts with the first channel to the leader's boot, and not with a second", () => {
+  const inputs = at({ 1900: connect(a), 3000: connect(a) });
+  expect(firstActionMs(follower, inputs)).toBe(4_000);
+});
+
+test("8.15 a leader that has served gets no grace, even while its next boot is verified", () => {
+  const restart = [attesting(a, b), ...connect(bootOf(0, 2))];
+  expect(firstActionMs(follower, at({ 0: [hear(a, appendOf(view))], 500: restart }))).toBe(1_100);
+});
+
+test("8.15 a leader does not hand over to the first member that it hears after a long wait", () => {
+  const leader = registered(a, view, []);
+  const reports = (ms: number) => (ms >= 20_000 ? [hear(b, reportOf(1))] : []);
+  // The member never promises, so the leader gives way after the usual six suspicion times.
+  expect(firstActionMs(leader, reports)).toBe(26_000);
+});
+
+test("8.15 a leader does not hand over while it verifies a member whose promise it may need", () => {
+  const leader = registered(a, view, [b]);
+  const verifying = at({ 0: [attesting(c)], 20000: [attesting()] });
+  expect(firstActionMs(leader, (ms) => [...verifying(ms), hear(b, reportOf(1))])).toBe(26_000);
+});
