@@ -25,6 +25,7 @@ const scriptRows: Rows = [
   ["main"],
   ["program", "examples"],
   ["commands", "build"],
+  ["target"],
   ["testbed"],
   ["lib"],
   [".."],

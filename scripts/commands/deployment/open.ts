@@ -6,12 +6,12 @@ import type { Env } from "../../../node/src/services/sealedEnv.ts";
 import { dataDirOption } from "../../lib/arguments.ts";
 import { UsageError } from "../../lib/command.ts";
 import { patientEndpoint } from "../../lib/patientEndpoint.ts";
+import type { Composed } from "../../target/compose.ts";
 import { recordOfRunning } from "../../testbed/cluster/control/client.ts";
 import { layoutOf } from "../../testbed/cluster/layout.ts";
 import { rpcUrlOf } from "../../testbed/cluster/node.ts";
 import { localMembers } from "../job/open.ts";
 import { type Key, sealFor } from "../job/seal.ts";
-import type { Composed } from "../verify/composed.ts";
 import { composedFor } from "../verify/place.ts";
 import { domainAt, exchange } from "../work/market.ts";
 

@@ -7,13 +7,13 @@ import { readRoot } from "../../../node/src/tee/quote/chainOfTrust.ts";
 import { intelRoot } from "../../../node/src/tee/quote/intelRoot.ts";
 import { UsageError } from "../../lib/command.ts";
 import { reasonOf } from "../../lib/failure.ts";
+import type { Composed } from "../../target/compose.ts";
 import { recordOfRunning } from "../../testbed/cluster/control/client.ts";
 import { attestationRoot, layoutOf } from "../../testbed/cluster/layout.ts";
 import { nodeName, rpcUrlOf } from "../../testbed/cluster/node.ts";
 import { host, nodePortsOf } from "../../testbed/cluster/ports.ts";
 import { type ClusterRecord, readRecord } from "../../testbed/cluster/record.ts";
 import type { VerifyOptions } from "./cli.ts";
-import type { Composed } from "./composed.ts";
 import { lineTo, statusSchema } from "./node.ts";
 
 export type Place = {
@@ -42,7 +42,7 @@ export async function composedFor(
   const isElsewhere = rpc.length > 0 || readRecord(layoutOf(dataDir).record) !== null;
   if (isElsewhere) return null;
   // Loaded only when it is needed.
-  const { composedCluster } = await import("./composed.ts");
+  const { composedCluster } = await import("../../target/compose.ts");
   return composedCluster(target === undefined);
 }
 

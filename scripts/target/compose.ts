@@ -2,13 +2,13 @@
  * The cluster that `docker compose up` runs from this folder. It publishes neither its chain nor
  * its simulator's root, so its own containers are asked for both.
  */
-import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
-import { UsageError } from "../../lib/command.ts";
-import { projectRoot } from "../../testbed/cluster/programs.ts";
-import { castEndpoint } from "../../testbed/containers/cast.ts";
-import { contractOf } from "../../testbed/containers/chain.ts";
-import { docker } from "../../testbed/containers/docker.ts";
-import { partsOf, paths, projectsIn } from "../../testbed/containers/parts.ts";
+import type { Endpoint } from "../../node/src/chain/endpoints/rpc.ts";
+import { UsageError } from "../lib/command.ts";
+import { projectRoot } from "../testbed/cluster/programs.ts";
+import { castEndpoint } from "../testbed/containers/cast.ts";
+import { contractOf } from "../testbed/containers/chain.ts";
+import { docker } from "../testbed/containers/docker.ts";
+import { partsOf, paths, projectsIn } from "../testbed/containers/parts.ts";
 
 export type Composed = {
   readonly endpoint: Endpoint;
