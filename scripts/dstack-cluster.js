@@ -4,19 +4,25 @@
  * it is written, by the Node.js that `npm ci` brings.
  */
 import { spawn } from "node:child_process";
-import { existsSync } from "node:fs";
+import { existsSync, realpathSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 
 const pathOf = (path) => fileURLToPath(new URL(path, import.meta.url));
 const args = process.argv.slice(2);
 
-if (existsSync(pathOf("main.ts"))) runClone();
+if (existsSync(pathOf("main.ts"))) await runClone();
 else await runPackage();
 
-function runClone() {
+async function runClone() {
   const node = pathOf("../node_modules/node/bin/node");
-  if (existsSync(node)) handOver(node, pathOf("main.ts"));
-  else fail("the project's packages are missing; run `npm ci` in its folder");
+  const hasOwnNode = existsSync(node);
+  const canRunHere = hasOwnNode
+    ? realpathSync(node) === realpathSync(process.execPath)
+    : Boolean(process.features.typescript) && existsSync(pathOf("../node_modules/commander"));
+  // npm scripts take this way. `start` ends with its parent, so no process may stand between them.
+  if (canRunHere) await import("./main.ts");
+  else if (hasOwnNode) handOver(node, pathOf("main.ts"));
+  else fail(`the project's packages are not installed. Run \`npm ci\` in ${pathOf("..")} first.`);
 }
 
 async function runPackage() {

@@ -1,9 +1,13 @@
 import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
+import { copyFileSync, cpSync } from "node:fs";
 import { createServer } from "node:net";
+import { join } from "node:path";
 import { text as textOf } from "node:stream/consumers";
 import { expect, test } from "vitest";
+import manifest from "../../package.json" with { type: "json" };
 import { commands } from "../../scripts/commands/table.ts";
+import { temporaryFolder } from "../support/folders.ts";
 import { listenLocally } from "../support/servers.ts";
 
 const run = (program: string, args: readonly string[], env = {}) => {
@@ -80,9 +84,27 @@ test("a command ends when the program that launched it is killed", async () => {
   const silent = createServer((socket) => socket.resume());
   const rpc = `http://127.0.0.1:${await listenLocally(silent)}`;
   const args = ["scripts/dstack-cluster.js", "deploy", "--dry-run", "--rpc", rpc];
-  const launcher = spawn(process.execPath, args);
+  // Only another Node.js than the project's starts the command as a child.
+  const otherNode = join(temporaryFolder(), "node");
+  copyFileSync(process.execPath, otherNode);
+  const launcher = spawn(otherNode, args);
   await once(silent, "connection");
   launcher.kill("SIGKILL");
   // The command shares this pipe. Left alone, it would complain that the endpoint does not answer.
   expect(await textOf(launcher.stderr)).toBe("");
 });
+
+test("without `npm ci`, npm scripts and npx say to run it", () => {
+  const clone = temporaryFolder();
+  for (const file of ["package.json", ".npmrc", "scripts/dstack-cluster.js", "scripts/main.ts"]) {
+    cpSync(file, join(clone, file));
+  }
+  const env = { ...process.env, npm_config_cache: temporaryFolder() };
+  for (const line of ["npm run fault -- kill leader", "npx --offline dstack-cluster status"]) {
+    const { status, stderr } = spawnSync(line, { cwd: clone, env, shell: true, encoding: "utf8" });
+    expect(stderr).toContain("Run `npm ci`");
+    expect(status).toBe(1);
+  }
+  // An older Node.js cannot load this file, and so could not print the advice.
+  expect(Object.values(manifest.scripts).join("\n")).not.toContain("scripts/main.ts");
+}, 120_000);
