@@ -53,6 +53,9 @@ x-primary: &primary
 services:
   disks:
     volumes: ["member1:/disks/member1", "member2:/disks/member2", "member3:/disks/member3"]
+  ready:
+    environment:
+      NODE_URLS: https://node1:8080,https://node2:8080,https://node3:8080
 
   machine1:
     <<: *machine

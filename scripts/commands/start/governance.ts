@@ -5,8 +5,12 @@ import { type Answer, get, put } from "../../lib/get.ts";
 import { becomes } from "../../lib/wait.ts";
 import { findDevelopmentBook } from "../../testbed/chain/deploymentBook.ts";
 import { findDevelopmentGovernance, governanceParts } from "../../testbed/chain/governance.ts";
-import type { Cluster } from "../../testbed/cluster/handle.ts";
 import { bookSource, sourceOf, sources } from "../governance/sources.ts";
+
+export type DevelopmentChain = {
+  readonly rpcUrl: string;
+  readonly deployment: { readonly contract: string };
+};
 
 const answerMsMax = 5_000;
 const leaderMsMax = 30_000;
@@ -19,7 +23,7 @@ const [ok, unauthorized, notFound, unavailable] = [200, 401, 404, 503];
  * @throws Error with the reason against it
  */
 export async function followGovernance(
-  { rpcUrl, deployment: { contract } }: Pick<Cluster, "rpcUrl" | "deployment">,
+  { rpcUrl, deployment: { contract } }: DevelopmentChain,
   member: string,
 ): Promise<void> {
   const urlOf = (name: string) => `${member}/api/v1/events/sources/${name}`;
@@ -44,7 +48,7 @@ export async function followGovernance(
 
 /** Has the members follow the chain's deployment book, unless they follow one. */
 export async function followDeploymentBook(
-  { rpcUrl, deployment: { contract } }: Pick<Cluster, "rpcUrl" | "deployment">,
+  { rpcUrl, deployment: { contract } }: DevelopmentChain,
   member: string,
 ): Promise<void> {
   const url = `${member}/api/v1/events/sources/deploymentbook`;

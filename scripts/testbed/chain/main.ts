@@ -5,11 +5,10 @@
  * Environment: RPC_URL; AGENTS, comma-separated `name=endpoint`; CONTRACT_FILE.
  * Exit codes: 0 when the chain is ready, 1 when it cannot be, 2 when configured wrongly.
  */
-import { readFileSync } from "node:fs";
-import { rename, writeFile } from "node:fs/promises";
 import { z } from "zod";
 import { rpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { say } from "../../lib/terminal.ts";
+import { readContractFile, writeContractFile } from "./contractFile.ts";
 import { findContracts } from "./contracts.ts";
 import { setUp } from "./setup.ts";
 
@@ -36,14 +35,14 @@ async function main(): Promise<number> {
   }
   const { RPC_URL: rpcUrl, AGENTS: pairs, CONTRACT_FILE: contractFile } = environment.data;
   try {
-    const contract = contractIn(contractFile);
+    const contract = readContractFile(contractFile);
     const deployment = await setUp({
       rpcUrl,
       agents: pairs.map(([name, endpoint]) => ({ name, endpoint })),
       contract,
       timeoutMs,
     });
-    if (deployment.deployed) await leave(contractFile, deployment.contract);
+    if (deployment.deployed) await writeContractFile(contractFile, deployment.contract);
     const what = deployment.deployed ? "deployed" : "found";
     say(`contract ${deployment.contract} ${what} on chain ${deployment.chainId}`);
     const rpc = rpcEndpoint(rpcUrl, 0, timeoutMs);
@@ -55,24 +54,5 @@ async function main(): Promise<number> {
   } catch (error) {
     say(error instanceof Error ? error.message : String(error));
     return 1;
-  }
-}
-
-/** Writes the file in one step, so that nobody finds half of it. */
-async function leave(contractFile: string, contract: string): Promise<void> {
-  const next = `${contractFile}.next`;
-  await writeFile(next, `CONTRACT_ADDRESS=${contract}\n`);
-  await rename(next, contractFile);
-}
-
-function contractIn(contractFile: string): string | null {
-  try {
-    const text = readFileSync(contractFile, "utf8");
-    const contract = /^CONTRACT_ADDRESS=(0x[0-9a-fA-F]{40})$/m.exec(text)?.[1];
-    if (contract === undefined) throw new Error(`${contractFile} holds no CONTRACT_ADDRESS`);
-    return contract;
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === "ENOENT") return null;
-    throw error;
   }
 }

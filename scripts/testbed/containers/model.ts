@@ -93,7 +93,7 @@ function chainService(service: Service, options: ModelOptions) {
   return {
     ...chain,
     // Docker publishes no ports of a container that is only on internal networks.
-    networks: { ...chain.networks, front: null },
+    networks: { back: null, front: null },
     ports: [published(options.place.chainPort, chainPort)],
   };
 }

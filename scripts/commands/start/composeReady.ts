@@ -1,0 +1,108 @@
+/**
+ * The service `ready` of `compose/cluster.yaml`. It does what `start` does once all nodes serve: has them follow the
+ * chain's contracts, prints what to try, and keeps the chain's clock going for jobs.
+ *
+ * Environment: RPC_URL; NODE_URLS, comma-separated; PUBLISHED_CHAIN_PORT, a port or a range; CONTRACT_FILE;
+ * READY_FILE, which it creates for the health check. Exit codes: 0 stopped, 1 failed, 2 configured wrongly.
+ */
+import { writeFile } from "node:fs/promises";
+import { setTimeout as pause } from "node:timers/promises";
+import { z } from "zod";
+import { rpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { reasonOf } from "../../lib/failure.ts";
+import { get } from "../../lib/get.ts";
+import { complain, say } from "../../lib/terminal.ts";
+import { becomes } from "../../lib/wait.ts";
+import { readContractFile } from "../../testbed/chain/contractFile.ts";
+import { serves, whyNotServing } from "../../testbed/cluster/node.ts";
+import { keepClockForJobs } from "./clock.ts";
+import { type DevelopmentChain, followDeploymentBook, followGovernance } from "./governance.ts";
+import { formatReadyMessage } from "./readyMessage.ts";
+
+const answerMsMax = 5_000;
+const pollMs = 500;
+const explainEveryMs = 30_000;
+const eventsReadMsMax = 30_000;
+const [ok, unauthorized] = [200, 401];
+const misconfigured = 2;
+
+const httpUrl = z.url({ protocol: /^https?$/ });
+const environmentSchema = z.object({
+  RPC_URL: httpUrl,
+  NODE_URLS: z
+    .string()
+    .transform((text) => text.split(","))
+    .pipe(z.tuple([httpUrl], httpUrl)),
+  PUBLISHED_CHAIN_PORT: z.string(),
+  CONTRACT_FILE: z.string().min(1),
+  READY_FILE: z.string().min(1),
+});
+const statusSchema = z.object({ node: z.object({ endpoint: z.string() }) });
+const statsSchema = z.object({ sources: z.record(z.string(), z.object({ total: z.number() })) });
+
+process.once("SIGTERM", () => process.exit(0));
+const environment = environmentSchema.safeParse(process.env);
+if (environment.success) await main(environment.data);
+else {
+  for (const { path, message } of environment.error.issues) complain(`${path[0]?.toString()}: ${message}`);
+  process.exitCode = misconfigured;
+}
+
+async function main(settings: z.infer<typeof environmentSchema>): Promise<void> {
+  const { RPC_URL: rpcUrl, NODE_URLS: urls, CONTRACT_FILE: contractFile } = settings;
+  const contract = readContractFile(contractFile);
+  if (contract === null) throw new Error(`${contractFile} is missing: the set-up has not run`);
+  await waitUntilServing(urls);
+  const counter = await get(`${urls[0]}/counter?consistency=local`, answerMsMax);
+  const needsToken = counter.status === unauthorized;
+  if (!needsToken) await followContracts({ rpcUrl, deployment: { contract } }, urls[0]);
+  const nodeUrls = await Promise.all(urls.map(fetchPublishedUrl));
+  const chainPort = settings.PUBLISHED_CHAIN_PORT;
+  say(formatReadyMessage({ nodeUrls, chainPort, contract, needsToken }));
+  await writeFile(settings.READY_FILE, "");
+  const nodes = urls.map((url) => ({ url }));
+  keepClockForJobs({ nodes }, rpcEndpoint(rpcUrl, 0, answerMsMax)).ref();
+}
+
+/** Has no time limit: the health check has one, and a cluster that starts late still needs its contracts. */
+async function waitUntilServing(urls: readonly string[]): Promise<void> {
+  let explainedMs = performance.now();
+  for (;;) {
+    const serving = await Promise.all(urls.map(serves));
+    const waiting = urls.find((_, position) => !serving[position]);
+    if (waiting === undefined) return;
+    if (performance.now() - explainedMs > explainEveryMs) {
+      say(`Waiting for ${new URL(waiting).hostname}: ${await whyNotServing(waiting)}`);
+      explainedMs = performance.now();
+    }
+    await pause(pollMs);
+  }
+}
+
+/** The cluster is useful without these contracts, so a failure is reported and ends nothing. */
+async function followContracts(chain: DevelopmentChain, member: string): Promise<void> {
+  const warn = (what: string, command: string) => (error: unknown) =>
+    say(`The nodes do not follow ${what}: ${reasonOf(error)}. Run: npx dstack-cluster ${command}`);
+  await followDeploymentBook(chain, member).catch(warn("the deployment book", "deployment book"));
+  await followGovernance(chain, member)
+    .then(() => waitUntilGovernanceIsRead(member))
+    .catch(warn("the governance", "governance"));
+}
+
+/** The token and the parameters each have an event from their creation. */
+async function waitUntilGovernanceIsRead(member: string): Promise<void> {
+  async function isRead(): Promise<boolean> {
+    const { status, text } = await get(`${member}/api/v1/events/summary/stats`, answerMsMax);
+    if (status !== ok) return false;
+    const { sources } = statsSchema.parse(JSON.parse(text));
+    return ["clustertoken", "clusterparams"].every((name) => (sources[name]?.total ?? 0) > 0);
+  }
+  if (await becomes(isRead, eventsReadMsMax)) return;
+  throw new Error(`they have not read its events within ${eventsReadMsMax / 1_000} s`);
+}
+
+/** The URL under which clients outside the containers reach the node. */
+async function fetchPublishedUrl(url: string): Promise<string> {
+  const { text } = await get(`${url}/status`, answerMsMax);
+  return statusSchema.parse(JSON.parse(text)).node.endpoint;
+}

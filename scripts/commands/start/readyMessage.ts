@@ -1,0 +1,45 @@
+/** The last words of `docker compose up`: where the cluster is, and what to try. */
+import { columns } from "../../lib/columns.ts";
+
+export type ReadyCluster = {
+  /** As clients on this machine reach the nodes. */
+  readonly nodeUrls: readonly string[];
+  /** A port, or a range of which Docker took one. */
+  readonly chainPort: string;
+  readonly contract: string;
+  /** Whether the store's permissions are on. */
+  readonly needsToken: boolean;
+};
+
+export function formatReadyMessage(cluster: ReadyCluster): string {
+  const { nodeUrls, chainPort, contract, needsToken } = cluster;
+  const urlAt = (position: number) => nodeUrls[position % nodeUrls.length] ?? "";
+  const curl = urlAt(0).startsWith("https:") ? "curl -k" : "curl";
+  const chain = /^[1-9]\d*$/.test(chainPort)
+    ? `http://127.0.0.1:${chainPort}`
+    : "`docker compose port chain 8545` prints its address";
+  const places = [
+    ["Console", urlAt(0)],
+    ["Nodes", nodeUrls.join("  ")],
+    ["Chain", chain],
+    ["Contract", contract],
+  ];
+  const token = needsToken ? ' -H "Authorization: $token"' : "";
+  return [
+    "",
+    `The cluster is ready: all ${nodeUrls.length} nodes serve. Their TDX quotes are simulated.`,
+    "",
+    ...columns(places).map((row) => `  ${row}`),
+    "",
+    ...(needsToken ? ["Permissions are on: `npx dstack-cluster login` prints a token.", ""] : []),
+    "Try this in another terminal:",
+    "",
+    `  ${curl} -X POST ${urlAt(0)}/increment${token}`,
+    `  ${curl} ${urlAt(1)}/status`,
+    "  npm ci   # once, for the following",
+    needsToken ? "  npm run fault -- kill leader" : "  scripts/failures/kill-leader.sh",
+    "  npx dstack-cluster status",
+    "",
+    "`docker compose down` stops the cluster, and keeps its data.",
+  ].join("\n");
+}

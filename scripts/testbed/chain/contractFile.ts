@@ -1,0 +1,23 @@
+/** The file in which the set-up leaves the contract's address. Nodes read it as environment (`node --env-file`). */
+import { readFileSync } from "node:fs";
+import { rename, writeFile } from "node:fs/promises";
+
+/** Writes the file in one step, so that nobody finds half of it. */
+export async function writeContractFile(path: string, contract: string): Promise<void> {
+  const next = `${path}.next`;
+  await writeFile(next, `CONTRACT_ADDRESS=${contract}\n`);
+  await rename(next, path);
+}
+
+/** @returns `null` if there is no such file */
+export function readContractFile(path: string): string | null {
+  try {
+    const text = readFileSync(path, "utf8");
+    const contract = /^CONTRACT_ADDRESS=(0x[0-9a-fA-F]{40})$/m.exec(text)?.[1];
+    if (contract === undefined) throw new Error(`${path} holds no CONTRACT_ADDRESS`);
+    return contract;
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === "ENOENT") return null;
+    throw error;
+  }
+}
