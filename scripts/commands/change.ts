@@ -4,10 +4,11 @@ import { type Command, Option } from "commander";
 import { dataDirOption, wholeNumber } from "../lib/arguments.ts";
 import { type About, exitCodes, newCommand, type Result } from "../lib/command.ts";
 import { elapsed } from "../lib/elapsed.ts";
+import { ChangeError } from "../lib/failure.ts";
 import { say } from "../lib/terminal.ts";
+import { findLocalCluster } from "../target/find.ts";
 import { recordOfRunning, requestChange } from "../testbed/cluster/control/client.ts";
 import { type ChangeRequest, timeoutSecondsMax } from "../testbed/cluster/control/words.ts";
-import { layoutOf } from "../testbed/cluster/layout.ts";
 import { nodeName, nodeUrl } from "../testbed/cluster/node.ts";
 
 type Parsed = {
@@ -35,7 +36,14 @@ export async function runChange(
 ): Promise<Result> {
   const { dataDir, timeout } = command.parse(args, { from: "user" }).opts<Parsed>();
   const request = requestOf(timeout === undefined ? null : timeout * 1_000);
-  const layout = layoutOf(dataDir);
+  const cluster = await findLocalCluster({ dataDir });
+  if (cluster.kind === "compose") {
+    throw new ChangeError(
+      `\`${request.kind}\` does not work on a Compose cluster, whose nodes are fixed by its file. ` +
+        "To add and remove nodes, run `docker compose down`, and then `npm start`",
+    );
+  }
+  const { layout } = cluster;
   const record = recordOfRunning(layout);
   const number = await requestChange(layout, request, (line) => say(`${elapsed()} ${line}`));
   if (number === null) throw new Error("it is done; the starter does not say to which node");

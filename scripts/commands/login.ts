@@ -4,9 +4,7 @@ import { z } from "zod";
 import { address, dataDirOption, httpUrl, withSigner } from "../lib/arguments.ts";
 import { exitCodes, newCommand, type Result, UsageError } from "../lib/command.ts";
 import { post } from "../lib/post.ts";
-import { recordOfRunning } from "../testbed/cluster/control/client.ts";
-import { layoutOf } from "../testbed/cluster/layout.ts";
-import { rpcUrlOf } from "../testbed/cluster/node.ts";
+import { findChain } from "../target/find.ts";
 import { openTextSigner, type SignerOptions } from "./deploy/signer.ts";
 
 type Parsed = Omit<SignerOptions, "calldata"> & {
@@ -16,6 +14,7 @@ type Parsed = Omit<SignerOptions, "calldata"> & {
   readonly dataDir: string;
 };
 
+const signMsMax = 10_000;
 const offered = z.object({ message: z.string() });
 const accepted = z.object({ token: z.string() });
 
@@ -44,8 +43,8 @@ export function command(): Command {
 export async function main(args: readonly string[]): Promise<Result> {
   const login = command().parse(args, { from: "user" });
   const { dataDir, pin = null, contract = "", ...wallet } = login.opts<Parsed>();
-  const local = () => rpcUrlOf(recordOfRunning(layoutOf(dataDir)).basePort);
-  const rpc = wallet.rpc ?? (wallet.unlocked === undefined ? null : local());
+  const chainSigns = wallet.unlocked !== undefined;
+  const rpc = chainSigns ? await findChain({ ...wallet, dataDir }, signMsMax) : null;
   const url = new URL("/login", login.processedArgs[0] as string);
   const signer = await openTextSigner({ ...wallet, calldata: false }, rpc);
   if (signer === null) throw new UsageError("expected --account, or another way to sign");

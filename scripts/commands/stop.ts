@@ -3,6 +3,7 @@
 import type { Command } from "commander";
 import { dataDirOption } from "../lib/arguments.ts";
 import { exitCodes, newCommand, type Result } from "../lib/command.ts";
+import { findComposeProjects } from "../target/find.ts";
 import { layoutOf } from "../testbed/cluster/layout.ts";
 import { stopRecorded } from "../testbed/cluster/stopRecorded.ts";
 import { endWorkloads } from "../testbed/cluster/workloads.ts";
@@ -21,13 +22,19 @@ export async function main(args: readonly string[]): Promise<Result> {
   const parsed = command().parse(args, { from: "user" }).opts<{ dataDir: string }>();
   const layout = layoutOf(parsed.dataDir);
   const { dataDir } = layout;
+  const projects = await findComposeProjects(parsed);
   const ended = (await stopRecorded(layout)).map(({ name, pid }) => ({ name, pid }));
   const containers = await endWorkloads(layout);
   const wasRunning = ended.length > 0;
   const all = [...ended.map(({ name, pid }) => `${name} (pid ${pid})`), ...containers];
+  const outcome = all.length > 0 ? `stopped: ${all.join(", ")}` : `nothing runs on ${dataDir}`;
+  const others = projects.map(
+    (project) =>
+      `Compose project ${project} is still running. To stop it: docker compose -p ${project} down`,
+  );
   return {
     exitCode: exitCodes.done,
     document: { dataDir, wasRunning, ended, containers },
-    text: all.length > 0 ? `stopped: ${all.join(", ")}` : `nothing runs on ${dataDir}`,
+    text: [outcome, ...others].join("\n"),
   };
 }

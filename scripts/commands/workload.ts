@@ -11,11 +11,9 @@ import { newCommand, type Result, UsageError } from "../lib/command.ts";
 import { reasonOf } from "../lib/failure.ts";
 import { patientEndpoint } from "../lib/patientEndpoint.ts";
 import { viemAt } from "../lib/viem.ts";
+import { findLocalCluster } from "../target/find.ts";
 import { factory } from "../testbed/chain/factory.ts";
 import { workloadsBytecode } from "../testbed/chain/workloads.bytecode.ts";
-import { recordOfRunning } from "../testbed/cluster/control/client.ts";
-import { layoutOf } from "../testbed/cluster/layout.ts";
-import { rpcUrlOf } from "../testbed/cluster/node.ts";
 import { hasCode } from "./deploy/carryOut.ts";
 import { confirmAndSend } from "./deploy/confirmAndSend.ts";
 import type { Address } from "./deploy/deployment.ts";
@@ -74,9 +72,8 @@ export async function main(args: readonly string[]): Promise<Result> {
   const { role, remove } = options;
   if ((role === undefined) === !remove) throw new UsageError("expected --role or --remove");
   const isRpcGiven = parsed.getOptionValueSource("rpc") === "cli";
-  const { contract, rpcUrl, isLocal } = placeOf(options, isRpcGiven);
+  const { contract, rpc, isLocal } = await placeOf(options, isRpcGiven);
   const user = parsed.processedArgs[0] as string;
-  const rpc = patientEndpoint(rpcUrl, callTimeoutMs);
   const price = 2n * (await viemAt(rpc).getGasPrice());
   const owner = await ownerOf(rpc, contract);
   // The chain cannot sign if votes own the local cluster.
@@ -89,7 +86,7 @@ export async function main(args: readonly string[]): Promise<Result> {
 
 type Place = {
   readonly contract: Address;
-  readonly rpcUrl: string;
+  readonly rpc: Endpoint;
   readonly isLocal: boolean;
 };
 
@@ -97,17 +94,16 @@ type Place = {
  * @param isRpcGiven as an option: the environment's does not mean that another cluster than the local one is meant
  * @throws UsageError
  */
-function placeOf({ contract, rpc, dataDir }: Parsed, isRpcGiven: boolean): Place {
+async function placeOf({ contract, rpc, dataDir }: Parsed, isRpcGiven: boolean): Promise<Place> {
   if (contract !== undefined) {
     if (rpc === undefined) throw new UsageError("--contract: expected --rpc as well, its chain");
-    return { contract, rpcUrl: rpc, isLocal: false };
+    return { contract, rpc: patientEndpoint(rpc, callTimeoutMs), isLocal: false };
   }
   if (isRpcGiven) throw new UsageError("--rpc: expected --contract as well");
   try {
-    const { basePort, deployment } = recordOfRunning(layoutOf(dataDir));
-    if (deployment === null) throw new Error("the local cluster has no contract yet: try again");
-    const local = deployment.contract.toLowerCase() as Address;
-    return { contract: local, rpcUrl: rpcUrlOf(basePort), isLocal: true };
+    const local = await findLocalCluster({ dataDir });
+    const address = (await local.readContract()) as Address;
+    return { contract: address, rpc: local.openChain(callTimeoutMs), isLocal: true };
   } catch (error) {
     throw new UsageError(`expected --contract and --rpc, or a local cluster: ${reasonOf(error)}`);
   }

@@ -32,11 +32,13 @@ export function address(text: string): string {
   throw new InvalidArgumentError("Expected 0x and 40 hex digits.");
 }
 
+export const defaultDataDir = ".cluster";
+
 /** The data directory of a local cluster. It can be set once for all commands, or for each. */
 export function dataDirOption(about: string): Option {
   return new Option("--data-dir <dir>", about)
     .env("DSTACK_CLUSTER_DATA_DIR")
-    .default(".cluster")
+    .default(defaultDataDir)
     .argParser(folder);
 }
 

@@ -1,47 +1,43 @@
-/**
- * The cluster that `docker compose up` runs from this folder. It publishes neither its chain nor
- * its simulator's root, so its own containers are asked for both.
- */
-import type { Endpoint } from "../../node/src/chain/endpoints/rpc.ts";
-import { UsageError } from "../lib/command.ts";
+/** The clusters that `docker compose up` runs from this folder, as Docker describes them. */
+import { patientEndpoint } from "../lib/patientEndpoint.ts";
 import { projectRoot } from "../testbed/cluster/programs.ts";
 import { castEndpoint } from "../testbed/containers/cast.ts";
 import { contractOf } from "../testbed/containers/chain.ts";
-import { docker } from "../testbed/containers/docker.ts";
+import { DockerError, docker } from "../testbed/containers/docker.ts";
 import { partsOf, paths, projectsIn } from "../testbed/containers/parts.ts";
+import type { ComposeCluster } from "./cluster.ts";
 
-export type Composed = {
-  readonly endpoint: Endpoint;
-  /** Lower case. */
-  readonly contract: string;
-  /** PEM: the root that its nodes trust instead of Intel's. */
-  readonly root: Buffer;
-  /** The origins of the nodes. */
-  readonly origins: readonly string[];
-};
+/** Without Docker there are none. COMPOSE_PROJECT_NAME leaves at most one. */
+export function listComposeProjects(): Promise<readonly string[]> {
+  return projectsIn(projectRoot.replace(/\/$/, "")).catch(ifDockerFails([]));
+}
 
-/**
- * @param isNeeded whether nothing else names a cluster
- * @returns `null` unless exactly one runs
- * @throws UsageError if one is needed, and several run
- */
-export async function composedCluster(isNeeded: boolean): Promise<Composed | null> {
-  // Without docker, there are no containers either.
-  const projects = await projectsIn(projectRoot.replace(/\/$/, "")).catch(() => []);
-  const [project] = projects;
-  if (isNeeded && projects.length > 1) {
-    const names = projects.join(", ");
-    throw new UsageError(
-      `several compose projects of this folder run: ${names}; name one by COMPOSE_PROJECT_NAME`,
-    );
-  }
-  if (project === undefined || projects.length > 1) return null;
+/** Rejects with a ChangeError if the project's containers are not a cluster. */
+export async function openComposeCluster(project: string): Promise<ComposeCluster> {
   const { chain, simulator, nodes } = await partsOf(project);
-  const root = ["exec", simulator.name, "cat", `${paths.sockets}/attestation-root.pem`];
+  const rpcUrl = await findPublishedChain(chain.name);
+  const rootFile = `${paths.sockets}/attestation-root.pem`;
   return {
-    endpoint: castEndpoint(chain.name),
-    contract: (await contractOf(nodes)).toLowerCase(),
-    root: Buffer.from(await docker(root)),
-    origins: nodes.map(({ environment }) => environment.get("ENDPOINT") ?? ""),
+    kind: "compose",
+    project,
+    members: nodes.map(({ environment }) => environment.get("ENDPOINT") ?? ""),
+    openChain: (timeoutMs) =>
+      rpcUrl === null ? castEndpoint(chain.name) : patientEndpoint(rpcUrl, timeoutMs),
+    readContract: async () => (await contractOf(nodes)).toLowerCase(),
+    readRoot: async () => Buffer.from(await docker(["exec", simulator.name, "cat", rootFile])),
+  };
+}
+
+/** @returns `null` while the chain is stopped, or if an earlier release's compose file started it */
+async function findPublishedChain(container: string): Promise<string | null> {
+  const addresses = await docker(["port", container, "8545/tcp"]).catch(ifDockerFails(""));
+  const port = /^(?:127\.0\.0\.1|0\.0\.0\.0):(\d+)$/m.exec(addresses)?.[1];
+  return port === undefined ? null : `http://127.0.0.1:${port}`;
+}
+
+function ifDockerFails<Value>(fallback: Value): (error: unknown) => Value {
+  return (error) => {
+    if (error instanceof DockerError) return fallback;
+    throw error;
   };
 }

@@ -3,9 +3,10 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { exitCodes, type Result } from "../../lib/command.ts";
 import { stopRequested } from "../../lib/stopRequested.ts";
 import { say } from "../../lib/terminal.ts";
+import { findMembers } from "../../target/find.ts";
 import { host } from "../../testbed/cluster/ports.ts";
 import { listen } from "../connect/tunnel.ts";
-import { localMembers, openJobs } from "../job/open.ts";
+import { openJobs } from "../job/open.ts";
 import { settleEarnings } from "../work/earnings.ts";
 import { withBudget } from "./budget.ts";
 import { type AdapterOptions, command } from "./cli.ts";
@@ -30,7 +31,7 @@ export async function openAdapter(options: AdapterOptions, say: (sentence: strin
   const leases = keepLeases(parts.market, say, ending.signal);
   const server = createServer({
     ...options,
-    members: options.cluster ?? localMembers(options.dataDir),
+    members: await findMembers(options),
     address: parts.market.address,
     writes: writesOf({ parts, program: options, leases, payments, say }),
     onPoll: leases.showPresence,

@@ -10,7 +10,6 @@ import type { Account, Hex, TransactionSerializable, TypedDataDefinition } from 
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { UsageError } from "../../lib/command.ts";
 import { fetchedFoundryProgram } from "../../lib/foundry.ts";
-import { patientEndpoint } from "../../lib/patientEndpoint.ts";
 import { receiptOf, viemAt } from "../../lib/viem.ts";
 import type { Address } from "./deployment.ts";
 import type { Step } from "./plan.ts";
@@ -58,7 +57,6 @@ export type Receipt = {
 
 /** A transaction is never mined if another one has taken its nonce. */
 const minedMsMax = 600_000;
-const signMsMax = 10_000;
 
 /** @returns null if nobody signs. @throws UsageError; Error if the wallet cannot be used */
 export async function openSigner(
@@ -110,7 +108,7 @@ export type TextSigner = Pick<Signer, "address"> & { sign(text: string): Promise
  */
 export async function openTextSigner(
   options: SignerOptions,
-  rpcUrl: string | null,
+  rpc: Endpoint | null,
 ): Promise<TextSigner | null> {
   const account = await openAccount(options);
   if (account === null) return null;
@@ -118,8 +116,8 @@ export async function openTextSigner(
   if (account.type === "local") {
     return { address, sign: (message) => account.signMessage({ message }) };
   }
-  if (rpcUrl === null) throw new UsageError("--unlocked: expected --rpc as well");
-  const viem = viemAt(patientEndpoint(rpcUrl, signMsMax));
+  if (rpc === null) throw new UsageError("--unlocked: expected --rpc as well");
+  const viem = viemAt(rpc);
   return { address, sign: (message) => viem.signMessage({ account, message }) };
 }
 

@@ -6,7 +6,7 @@ import { membershipReader } from "../../testbed/chain/membership.ts";
 import { create } from "../job/create.ts";
 import { openJobs } from "../job/open.ts";
 import type { Market } from "../work/market.ts";
-import { composedAt, type Where } from "./open.ts";
+import type { Where } from "./open.ts";
 
 /** In the form that `PUT /api/v1/events/sources/deploymentbook` takes. */
 const events = deploymentBookAbi.filter(({ type }) => type === "event");
@@ -17,18 +17,10 @@ const events = deploymentBookAbi.filter(({ type }) => type === "event");
  * @param owner the only account that decides; undefined: the membership contract's owner
  */
 export async function followBook(
-  given: Where,
+  where: Where,
   { owner: chosen, key }: { readonly owner?: string; readonly key: string },
 ) {
-  const { url, ...where } = given;
-  const composed = await composedAt(given);
-  const cluster = url === undefined ? composed?.origins : [url];
-  const { market, account, rpc } = await openJobs({
-    ...(composed !== null && { endpoint: composed.endpoint, contract: composed.contract }),
-    ...(cluster !== undefined && { cluster }),
-    ...where,
-    key,
-  });
+  const { market, account, rpc } = await openJobs({ ...where, key });
   const chainId = Number(await rpc.call("eth_chainId", []));
   if (chainId !== market.chainId) {
     throw new Error(`expected --rpc of the cluster's chain ${market.chainId}, got ${chainId}`);

@@ -2,6 +2,7 @@
 import type { Command } from "commander";
 import { address, dataDirOption, httpUrl, tokenOption, wholeNumber } from "../../lib/arguments.ts";
 import { newCommand, UsageError } from "../../lib/command.ts";
+import { withMemberOptions } from "../../target/options.ts";
 import { type GivenStandards, type Standards, standardsOf, withStandards } from "../verify/cli.ts";
 import type { Where } from "./open.ts";
 import { type Given, type Port, readPort, withSpec } from "./wanted.ts";
@@ -218,8 +219,7 @@ export function imageCommand(): Command {
 }
 
 function withCluster(command: Command): Command {
-  return command
-    .option("--url <url>", "a member's URL (default: the local cluster's)", httpUrl)
+  return withMemberOptions(command)
     .addOption(tokenOption("for a cluster with permissions on"))
     .option("--rpc <url>", "the chain (default: the local cluster's)", httpUrl)
     .option("--contract <address>", "the cluster's membership contract", address)

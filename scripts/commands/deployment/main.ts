@@ -3,9 +3,10 @@ import { RefusedError } from "../../../node/client/index.ts";
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
 import { stopRequested } from "../../lib/stopRequested.ts";
 import { complain, say } from "../../lib/terminal.ts";
+import { namedMembers } from "../../target/options.ts";
 import { tableOfSteps } from "../receipt/report.ts";
 import { readRoster } from "../receipt/roster.ts";
-import { placeOf, trustOf } from "../verify/place.ts";
+import { composedFor, placeOf, trustOf } from "../verify/place.ts";
 import { standardsAt } from "../verify/verify.ts";
 import { followBook } from "./book.ts";
 import { parseDeploymentOptions, parseImageOptions, type Task } from "./cli.ts";
@@ -14,7 +15,7 @@ import { diffText } from "./diff.ts";
 import { examineDeployment } from "./evidence.ts";
 import { follow } from "./follow.ts";
 import { forward } from "./forward.ts";
-import { type Cluster, composedAt, openCluster, type Where } from "./open.ts";
+import { type Cluster, openCluster, type Where } from "./open.ts";
 import { removeDeployment, removeVolumes } from "./remove.ts";
 import { requestFor, requireAccepted } from "./request.ts";
 import { rollBack } from "./rollBack.ts";
@@ -32,13 +33,10 @@ export async function main(args: readonly string[]): Promise<Result> {
 
 /** `run IMAGE` */
 export async function deployImage(args: readonly string[]): Promise<Result> {
-  const { image, timeout, url, token, rpc, contract, dataDir, ...given } = parseImageOptions(args);
+  const options = parseImageOptions(args);
+  const { image, timeout, url, cluster: urls, token, rpc, contract, dataDir, ...given } = options;
   const wanted = await wantedOf(image, given);
-  const where = { url, token, rpc, contract };
-  const known = Object.fromEntries(
-    Object.entries(where).filter(([, value]) => value !== undefined),
-  );
-  const cluster = await openCluster({ ...known, dataDir });
+  const cluster = await openCluster(options);
   return { exitCode: exitCodes.done, ...(await plainly(deploy(cluster, wanted, timeout))) };
 }
 
@@ -205,8 +203,8 @@ async function showEvidence(
   where: Where,
   { name, standards }: Extract<Task, { kind: "evidence" }>,
 ): Promise<CommandOutput> {
-  const { url, rpc, contract, dataDir } = where;
-  const composed = await composedAt(where);
+  const { rpc, contract, dataDir } = where;
+  const [url] = namedMembers(where) ?? [];
   const options = {
     ...standards,
     rpc: rpc === undefined ? [] : [rpc],
@@ -216,6 +214,7 @@ async function showEvidence(
     ...(url !== undefined && { target: url }),
     ...(contract !== undefined && { contract }),
   };
+  const composed = await composedFor(options);
   const place = await placeOf(options, composed);
   if (!place.pinned) {
     const advice = `expected --contract; the node names ${place.contract}, as whoever is in between can`;

@@ -3,20 +3,14 @@ import { DoNotRetryError } from "../../../node/client/errors.ts";
 import { createClient } from "../../../node/client/index.ts";
 import type { deployments } from "../../../node/src/services/deployments/index.ts";
 import type { Env } from "../../../node/src/services/sealedEnv.ts";
-import { dataDirOption } from "../../lib/arguments.ts";
 import { UsageError } from "../../lib/command.ts";
 import { patientEndpoint } from "../../lib/patientEndpoint.ts";
-import type { Composed } from "../../target/compose.ts";
-import { recordOfRunning } from "../../testbed/cluster/control/client.ts";
-import { layoutOf } from "../../testbed/cluster/layout.ts";
-import { rpcUrlOf } from "../../testbed/cluster/node.ts";
-import { localMembers } from "../job/open.ts";
+import { findComposeCluster, findLocalCluster, findMembers } from "../../target/find.ts";
+import { type MemberOptions, namedMembers } from "../../target/options.ts";
 import { type Key, sealFor } from "../job/seal.ts";
-import { composedFor } from "../verify/place.ts";
 import { domainAt, exchange } from "../work/market.ts";
 
-export type Where = {
-  readonly url?: string;
+export type Where = MemberOptions & {
   readonly token?: string;
   readonly rpc?: string;
   readonly contract?: string;
@@ -29,9 +23,8 @@ const callMsMax = 30_000;
 
 /** @throws ChangeError if none is named, and none runs here */
 export async function openCluster(where: Where) {
-  const { url, token, dataDir } = where;
-  const members =
-    url === undefined ? ((await composedAt(where))?.origins ?? localMembers(dataDir)) : [url];
+  const { token } = where;
+  const members = await findMembers(where);
   const { call } = createClient({
     members,
     fetch: (...args) => fetch(...args).catch(explainOwnCertificate),
@@ -65,26 +58,21 @@ function explainOwnCertificate(error: Error): never {
   throw new DoNotRetryError(advice);
 }
 
-/** The cluster of `docker compose up`, if `start` was never used here, and nothing names another one. */
-export async function composedAt({ url, rpc, dataDir }: Where): Promise<Composed | null> {
-  if (dataDir !== dataDirOption("").defaultValue) return null;
-  const composed = await composedFor({ rpc: rpc === undefined ? [] : [rpc], dataDir }, url);
-  return url === undefined || composed?.origins.includes(new URL(url).origin) ? composed : null;
-}
-
 /** The contract cannot come from a node: somebody in between could name another one. */
 async function chainOf(where: Where) {
-  const { url, rpc, contract, dataDir } = where;
+  const { rpc, contract } = where;
   if (rpc !== undefined && contract !== undefined) {
     return { endpoint: patientEndpoint(rpc, callMsMax), contract };
   }
-  const composed = await composedAt(where);
-  if (composed !== null)
-    return { endpoint: composed.endpoint, contract: contract ?? composed.contract };
-  if (url !== undefined) {
+  const [member] = namedMembers(where) ?? [];
+  const local = await (member === undefined
+    ? findLocalCluster(where)
+    : findComposeCluster(where, member));
+  if (local === null) {
     throw new UsageError("--secret is sealed to a contract's members: expected --rpc, --contract");
   }
-  const { basePort, deployment } = recordOfRunning(layoutOf(dataDir));
-  const own = contract ?? deployment?.contract.toLowerCase() ?? null;
-  return { endpoint: patientEndpoint(rpc ?? rpcUrlOf(basePort), callMsMax), contract: own };
+  return {
+    endpoint: rpc === undefined ? local.openChain(callMsMax) : patientEndpoint(rpc, callMsMax),
+    contract: contract ?? (await local.readContract()),
+  };
 }

@@ -27,7 +27,7 @@ export async function lookAtLocal(
   const looks = [
     contract === undefined
       ? [ill("contract", "it is not deployed yet", "look again once the cluster has started")]
-      : orIll(lookAtContract(rpc, contract), "contract", `see ${layout.log("chain")}`),
+      : orIll(checkLocalContract(rpc, contract), "contract", `see ${layout.log("chain")}`),
     ...nodes.map(({ number }) => {
       const node = { name: nodeName(number), member: { endpoint: nodeUrl(record, number) } };
       return lookAtClients(node, timeoutMs, `see ${layout.log(node.name)}`);
@@ -37,7 +37,10 @@ export async function lookAtLocal(
   return [lookAtProcesses(record, layout), ...(await Promise.all(looks)).flat()];
 }
 
-async function lookAtContract(rpc: Endpoint, contract: string): Promise<readonly Diagnosis[]> {
+export async function checkLocalContract(
+  rpc: Endpoint,
+  contract: string,
+): Promise<readonly Diagnosis[]> {
   const { members } = await openContract([rpc], contract).read();
   return [well("contract", `${contract} lists ${members.length} members`)];
 }

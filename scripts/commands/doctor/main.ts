@@ -14,6 +14,7 @@ import { hasPhalaKms } from "../deploy/hosts.ts";
 import { composeHashOf } from "../release/composeHash.ts";
 import { lookAtChain } from "./chain.ts";
 import { type DoctorOptions, parseDoctorOptions } from "./cli.ts";
+import { checkCompose } from "./compose.ts";
 import { lookAtContract } from "./contract.ts";
 import { lookAtDatabase } from "./database.ts";
 import { type Diagnosis, diagnosesText, ill, orIll } from "./diagnosis.ts";
@@ -21,17 +22,20 @@ import { lookAtFinality } from "./finality.ts";
 import { lookAtLocal } from "./local.ts";
 import { lookAtAgent, lookAtEngine, lookAtPccs } from "./machine.ts";
 import { lookAtMembers } from "./members.ts";
-import { findTarget, type OnDstack } from "./target.ts";
+import { findTarget, type OnDstack, type Target } from "./target.ts";
 
 export async function main(args: readonly string[]): Promise<Result> {
   const options = parseDoctorOptions(args);
   const target = await findTarget(options, process.env);
-  const diagnoses = await ("local" in target
-    ? examineLocal(target.local, options)
-    : examine(target, options));
+  const diagnoses = await diagnose(target, options);
   const isIll = diagnoses.some(({ result }) => result === "ill");
   const exitCode = isIll ? exitCodes.notDone : exitCodes.done;
   return { exitCode, document: diagnoses, text: diagnosesText(diagnoses) };
+}
+
+function diagnose(target: Target, options: DoctorOptions): Promise<readonly Diagnosis[]> {
+  if ("compose" in target) return checkCompose(target.compose, options.timeout * 1_000);
+  return "local" in target ? examineLocal(target.local, options) : examine(target, options);
 }
 
 /** `start` passes its variables on to the nodes, and does not note them. So the database is that of this shell. */

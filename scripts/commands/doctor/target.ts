@@ -5,12 +5,14 @@
 import { existsSync } from "node:fs";
 import { type Config, readConfig } from "../../../node/src/config/config.ts";
 import { UsageError } from "../../lib/command.ts";
+import type { ComposeCluster } from "../../target/cluster.ts";
+import { findComposeCluster } from "../../target/find.ts";
 import { type Layout, layoutOf } from "../../testbed/cluster/layout.ts";
 import { type Deployment, readDeployment } from "../deploy/deployment.ts";
 import { readEnvironment } from "../deploy/files.ts";
 import type { DoctorOptions } from "./cli.ts";
 
-export type Target = OnDstack | { readonly local: Layout };
+export type Target = OnDstack | { readonly local: Layout } | { readonly compose: ComposeCluster };
 
 export type OnDstack = {
   /** The configuration as a node reads it. */
@@ -34,6 +36,8 @@ export async function findTarget(
   }
   const deployment = await readDeployment(folder);
   if (deployment === null) {
+    const compose = named === null ? await findComposeCluster({ dataDir }) : null;
+    if (compose !== null) return { compose };
     if (named === null && existsSync(local.record)) return { local };
     throw new UsageError(
       `there is no deployment in ${folder}: expected one of \`dstack-cluster deploy\`, a local cluster, or a node's environment`,

@@ -1,13 +1,10 @@
 /** Takes part in votes. The ways to sign are those of `deploy`. */
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
-import { patientEndpoint } from "../../lib/patientEndpoint.ts";
 import { viemAt } from "../../lib/viem.ts";
+import { findChain, findLocalCluster } from "../../target/find.ts";
 import { developer } from "../../testbed/chain/deploymentBook.ts";
 import { findDevelopmentGovernance, governanceParts } from "../../testbed/chain/governance.ts";
-import { recordOfRunning } from "../../testbed/cluster/control/client.ts";
-import { layoutOf } from "../../testbed/cluster/layout.ts";
-import { rpcUrlOf } from "../../testbed/cluster/node.ts";
 import { confirmAndSend } from "../deploy/confirmAndSend.ts";
 import type { Step } from "../deploy/plan.ts";
 import { openSigner, type Signer, type SignerOptions } from "../deploy/signer.ts";
@@ -73,16 +70,14 @@ export async function act(
 }
 
 /** @throws UsageError, ChangeError if it is not clear which governance is meant */
-export async function placeOf({ rpc: url, dataDir }: Place, governance: string | undefined) {
-  if (url !== undefined && governance === undefined) {
+export async function placeOf(where: Place, governance: string | undefined) {
+  if (governance !== undefined)
+    return { rpc: await findChain(where, callMsMax), address: governance };
+  if (where.rpc !== undefined)
     throw new UsageError("expected --governance beside --rpc: whose votes");
-  }
-  const local = () => recordOfRunning(layoutOf(dataDir));
-  const rpc = patientEndpoint(url ?? rpcUrlOf(local().basePort), callMsMax);
-  if (governance !== undefined) return { rpc, address: governance };
-  const { deployment } = local();
-  if (deployment === null) throw new UsageError("the local cluster has no contracts yet");
-  return { rpc, address: await findDevelopmentGovernance(rpc, deployment.contract) };
+  const local = await findLocalCluster(where);
+  const rpc = local.openChain(callMsMax);
+  return { rpc, address: await findDevelopmentGovernance(rpc, await local.readContract()) };
 }
 
 /** Takes the account that has all tokens, if no other is named. */

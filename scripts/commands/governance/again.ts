@@ -1,5 +1,6 @@
 /** Options of the commands that a person is told to run next: which governance they are about, and who signs. */
 import { withoutSecrets } from "../../../node/src/chain/endpoints/rpc.ts";
+import { defaultDataDir } from "../../lib/arguments.ts";
 import { shellWord } from "../../lib/shellWord.ts";
 import type { SignerOptions } from "../deploy/signer.ts";
 import type { Place } from "../job/open.ts";
@@ -14,7 +15,7 @@ export function optionsText(
   const { governance, account, keystore, ledger, trezor, unlocked } = whose;
   const isLocal = rpc === undefined;
   const values = {
-    "data-dir": isLocal && dataDir !== ".cluster" ? dataDir : undefined,
+    "data-dir": isLocal && dataDir !== defaultDataDir ? dataDir : undefined,
     rpc: isLocal ? undefined : withoutSecrets(rpc, new URL(rpc)),
     governance: isLocal ? undefined : governance,
     account,

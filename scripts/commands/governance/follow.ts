@@ -6,17 +6,14 @@ import { eventsByTopic } from "../../../node/src/services/events/abi.ts";
 import type { events } from "../../../node/src/services/events/index.ts";
 import type { Domain } from "../../../node/src/services/typedCall.ts";
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
-import { patientEndpoint } from "../../lib/patientEndpoint.ts";
 import { mention } from "../../lib/terminal.ts";
 import { viemAt } from "../../lib/viem.ts";
 import { becomes } from "../../lib/wait.ts";
+import { findChain, findMembers } from "../../target/find.ts";
 import { findDevelopmentGovernance, governanceParts } from "../../testbed/chain/governance.ts";
-import { recordOfRunning } from "../../testbed/cluster/control/client.ts";
-import { layoutOf } from "../../testbed/cluster/layout.ts";
-import { rpcUrlOf } from "../../testbed/cluster/node.ts";
 import { hasCode } from "../deploy/carryOut.ts";
 import { confirm } from "../deploy/confirm.ts";
-import { localMembers, type Place } from "../job/open.ts";
+import type { Place } from "../job/open.ts";
 import { domainAt } from "../work/market.ts";
 import { isOfEarlierRelease } from "./ask.ts";
 import type { Following } from "./cli.ts";
@@ -35,11 +32,10 @@ export async function follow(
   where: Place,
   { governance: chosen, replace }: Following,
 ): Promise<Result> {
-  const { dataDir, token, contract = null } = where;
-  const members = where.cluster ?? localMembers(dataDir);
+  const { token, contract = null } = where;
+  const members = await findMembers(where);
   const cluster = await domainAt(members, contract);
-  const rpcUrl = where.rpc ?? rpcUrlOf(recordOfRunning(layoutOf(dataDir)).basePort);
-  const rpc = patientEndpoint(rpcUrl, callMsMax);
+  const rpc = await findChain(where, callMsMax);
   await requireChainOf(cluster, rpc);
   const governance = chosen ?? (await findDevelopmentGovernance(rpc, cluster.contract));
   const parts = await governanceParts(rpc, governance);

@@ -14,12 +14,12 @@ import {
   httpUrl,
   percent,
   tokenOption,
-  urls,
   variable,
   wei,
   wholeNumber,
 } from "../../lib/arguments.ts";
 import { newCommand } from "../../lib/command.ts";
+import { withMemberOptions } from "../../target/options.ts";
 import type { Where } from "./open.ts";
 import type { Wanted, Work } from "./post.ts";
 import type { Scheduled, Series } from "./schedule.ts";
@@ -111,8 +111,7 @@ export function withMarket(command: Command): Command {
 
 /** The options for a cluster. @see Place */
 export function withCluster(command: Command): Command {
-  return command
-    .option("--cluster <urls>", "members, with commas between (default: the local one's)", urls)
+  return withMemberOptions(command)
     .option("--rpc <url>", "the chain (default: the local cluster's)", httpUrl)
     .option("--contract <address>", "speaks to no other cluster", address)
     .addOption(tokenOption("as `login` prints it, for a cluster with permissions on"))

@@ -1,25 +1,19 @@
 /** The market, the chain and the account that a command works with: the local cluster's, if no other is named. */
 import { randomBytes } from "node:crypto";
 import { RefusedError } from "../../../node/client/errors.ts";
-import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { keyIn } from "../../lib/key.ts";
-import { patientEndpoint } from "../../lib/patientEndpoint.ts";
 import { say } from "../../lib/terminal.ts";
+import { findChain, findMembers } from "../../target/find.ts";
+import type { MemberOptions } from "../../target/options.ts";
 import { findJobAddresses } from "../../testbed/chain/jobBook.ts";
 import { versionOf } from "../../testbed/chain/version.ts";
-import { recordOfRunning } from "../../testbed/cluster/control/client.ts";
-import { layoutOf } from "../../testbed/cluster/layout.ts";
-import { nodeUrl, rpcUrlOf } from "../../testbed/cluster/node.ts";
 import { contentOf } from "../work/content.ts";
 import { type Market, openMarket } from "../work/market.ts";
 import { accountOf, endow } from "./account.ts";
 
 /** Without any of these, the local cluster is meant. */
-export type Place = {
-  readonly cluster?: readonly string[];
+export type Place = MemberOptions & {
   readonly rpc?: string;
-  /** In place of `rpc`, for a chain without a URL. */
-  readonly endpoint?: Endpoint;
   readonly contract?: string;
   readonly token?: string;
   readonly dataDir: string;
@@ -28,22 +22,14 @@ export type Where = Place & { readonly key: string };
 
 const callMsMax = 30_000;
 
-/** The URLs of the local cluster's members. @throws ChangeError if none runs */
-export function localMembers(dataDir: string): readonly string[] {
-  const record = recordOfRunning(layoutOf(dataDir));
-  return record.nodes.map(({ number }) => nodeUrl(record, number));
-}
-
 /** Signs nothing that counts, so it neither reads nor makes a key file. */
-export function openToLook(place: Place) {
-  return openWith(place, `0x${randomBytes(32).toString("hex")}`);
+export async function openToLook(place: Place) {
+  return openWith(place, await findMembers(place), `0x${randomBytes(32).toString("hex")}`);
 }
 
 /** Asks the chain nothing, so it works while that is down. */
-async function openWith({ dataDir, ...where }: Place, privateKey: string) {
-  const local = () => recordOfRunning(layoutOf(dataDir));
-  const members = where.cluster ?? localMembers(dataDir);
-  const rpc = where.endpoint ?? patientEndpoint(where.rpc ?? rpcUrlOf(local().basePort), callMsMax);
+async function openWith(where: Place, members: readonly string[], privateKey: string) {
+  const rpc = await findChain(where, callMsMax);
   const market = await openMarket({
     members,
     signer: privateKey,
@@ -56,9 +42,9 @@ async function openWith({ dataDir, ...where }: Place, privateKey: string) {
 /** For signed calls to the cluster, which work while the chain is down. */
 export async function openToSign(where: Where) {
   // No key is made if no local cluster runs.
-  const cluster = where.cluster ?? localMembers(where.dataDir);
+  const members = await findMembers(where);
   const privateKey = await keyIn(where.key);
-  return { ...(await openWith({ ...where, cluster }, privateKey)), privateKey };
+  return { ...(await openWith(where, members, privateKey)), privateKey };
 }
 
 export async function openJobs(where: Where) {

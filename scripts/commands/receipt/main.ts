@@ -1,15 +1,12 @@
 /** Checks a receipt: reads it and the roster, takes the steps, prints what came of them. */
 
 import { buffer } from "node:stream/consumers";
-import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { textOf } from "../../../node/src/textFile.ts";
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
 import { reasonOf } from "../../lib/failure.ts";
 import { readGivenText } from "../../lib/givenFile.ts";
-import { patientEndpoint } from "../../lib/patientEndpoint.ts";
-import { recordOfRunning } from "../../testbed/cluster/control/client.ts";
+import { findChain, findComposeCluster } from "../../target/find.ts";
 import { layoutOf } from "../../testbed/cluster/layout.ts";
-import { rpcUrlOf } from "../../testbed/cluster/node.ts";
 import { readRecord } from "../../testbed/cluster/record.ts";
 import { withStep } from "./certificate.ts";
 import { parseReceiptOptions, type ReceiptOptions } from "./cli.ts";
@@ -27,7 +24,10 @@ export async function main(args: readonly string[]): Promise<Result> {
   if (options.saveRoster !== undefined) await writeRoster(options.saveRoster, roster);
   const offline = await (isProof(receipt) ? verifyProof : verifyReceipt)(receipt, roster);
   const verdict = options.onChain
-    ? withStep(offline, await askContract(endpointFor(options), roster.contract, offline))
+    ? withStep(
+        offline,
+        await askContract(await findChain(options, callTimeoutMs), roster.contract, offline),
+      )
     : offline;
   const exitCode = verdict.holds ? exitCodes.done : exitCodes.notDone;
   return { exitCode, document: documentOf(verdict), text: tableOf(verdict) };
@@ -39,25 +39,18 @@ async function readReceipt(file: string): Promise<string> {
 
 async function rosterFor(options: ReceiptOptions): Promise<SavedRoster> {
   if (options.roster !== undefined) return usable(loadRoster(options.roster));
-  const contract = options.contract ?? localContract(options);
-  return readRoster(endpointFor(options), contract);
-}
-
-function endpointFor(options: ReceiptOptions): Endpoint {
-  return patientEndpoint(options.rpc ?? runningChain(options), callTimeoutMs);
+  const contract = options.contract ?? (await localContract(options));
+  return readRoster(await findChain(options, callTimeoutMs), contract);
 }
 
 /** @throws UsageError if no cluster was ever started there */
-function localContract({ dataDir }: ReceiptOptions): string {
+async function localContract({ dataDir }: ReceiptOptions): Promise<string> {
+  const compose = await findComposeCluster({ dataDir });
+  if (compose !== null) return compose.readContract();
   const deployment = readRecord(layoutOf(dataDir).record)?.deployment;
   if (deployment != null) return deployment.contract;
   const instead = "expected --roster FILE, or --rpc URL and --contract ADDRESS";
   throw new UsageError(`there is no local cluster in ${dataDir}: ${instead}`);
-}
-
-/** @throws ChangeError that says how to start the local cluster */
-function runningChain({ dataDir }: ReceiptOptions): string {
-  return rpcUrlOf(recordOfRunning(layoutOf(dataDir)).basePort);
 }
 
 async function usable<T>(reading: Promise<T>): Promise<T> {

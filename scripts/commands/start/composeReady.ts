@@ -19,10 +19,10 @@ import { keepClockForJobs } from "./clock.ts";
 import { type DevelopmentChain, followDeploymentBook, followGovernance } from "./governance.ts";
 import { formatReadyMessage } from "./readyMessage.ts";
 
-const answerMsMax = 5_000;
+const answerMsMax = 30_000;
 const pollMs = 500;
 const explainEveryMs = 30_000;
-const eventsReadMsMax = 30_000;
+const eventsReadMsMax = 60_000;
 const [ok, unauthorized] = [200, 401];
 const misconfigured = 2;
 
@@ -44,7 +44,8 @@ process.once("SIGTERM", () => process.exit(0));
 const environment = environmentSchema.safeParse(process.env);
 if (environment.success) await main(environment.data);
 else {
-  for (const { path, message } of environment.error.issues) complain(`${path[0]?.toString()}: ${message}`);
+  for (const { path, message } of environment.error.issues)
+    complain(`${path[0]?.toString()}: ${message}`);
   process.exitCode = misconfigured;
 }
 

@@ -12,7 +12,8 @@ export type DevelopmentChain = {
   readonly deployment: { readonly contract: string };
 };
 
-const answerMsMax = 5_000;
+/** A call may wait for a leader. */
+const answerMsMax = 30_000;
 const leaderMsMax = 30_000;
 const [ok, unauthorized, notFound, unavailable] = [200, 401, 404, 503];
 

@@ -1,7 +1,8 @@
 /** Defines and checks the options of `store`. */
 import { type Command, InvalidArgumentError, Option } from "commander";
-import { dataDirOption, httpUrl, tokenOption } from "../../lib/arguments.ts";
+import { dataDirOption, tokenOption } from "../../lib/arguments.ts";
 import { newCommand } from "../../lib/command.ts";
+import { type MemberOptions, withMemberOptions } from "../../target/options.ts";
 import type { Others } from "./restore.ts";
 
 export type Task =
@@ -22,10 +23,8 @@ export type Task =
       readonly acceptLoss: boolean;
     };
 
-export type StoreOptions = {
+export type StoreOptions = MemberOptions & {
   readonly task: Task;
-  /** Absent: the cluster that `start` runs. */
-  readonly url?: string;
   readonly user?: string;
   readonly token?: string;
   readonly pin?: string;
@@ -78,8 +77,8 @@ export function command(decide: (task: Task) => void = () => undefined): Command
       ["store restore old-cluster", "from the disks of a cluster that is gone"],
     ],
     ends: ["all of it is done", "it failed, and says how far it came"],
-  })
-    .option("--url <url>", "the URL of a node or an etcd (default: the local cluster's)", httpUrl)
+  });
+  withMemberOptions(store, "a node or an etcd")
     .option("--user <name>", "the user to sign in as")
     .addOption(tokenOption("a login token, in place of --user").conflicts("user"))
     .option("--pin <key>", "sha256//…, the node's TLS key, as `verify` prints it", pin)

@@ -1,9 +1,9 @@
 /** Saves a cluster's keys to a file, or restores them from one. */
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
+import { get } from "../../lib/get.ts";
 import { complain } from "../../lib/terminal.ts";
-import { recordOfRunning } from "../../testbed/cluster/control/client.ts";
-import { layoutOf } from "../../testbed/cluster/layout.ts";
-import { nodeUrl } from "../../testbed/cluster/node.ts";
+import { findMembers } from "../../target/find.ts";
+import { namedMembers } from "../../target/options.ts";
 import { parseVerifyOptions } from "../verify/cli.ts";
 import { judge } from "../verify/main.ts";
 import { parseStoreOptions, type StoreOptions, type Task } from "./cli.ts";
@@ -18,6 +18,8 @@ import { chooseKeys, isAskedFor, readKeys } from "./save.ts";
 /** etcd's API cannot write guarded keys, so a saved file is no backup of them. */
 const notRestored =
   "Keys that only their service writes, such as those of jobs and events, can be saved, but not restored.";
+
+const healthMsMax = 5_000;
 
 type Of<Kind extends Task["kind"]> = Extract<Task, { readonly kind: Kind }>;
 
@@ -118,26 +120,38 @@ async function restore(
 }
 
 async function accessOf(options: Omit<StoreOptions, "task">): Promise<Access> {
-  const { url, user, dataDir, ...rest } = options;
+  const { url: _url, cluster: _cluster, user, dataDir, ...rest } = options;
   const { ETCDCTL_PASSWORD: password } = process.env;
   if (user !== undefined && password === undefined) {
     throw new UsageError(`--user ${user}: expected the password in ETCDCTL_PASSWORD`);
   }
+  const url = await chooseMember(await findMembers(options));
+  const isLocal = namedMembers(options) === undefined;
   return {
     ...rest,
+    url,
     user: user === undefined ? null : { name: user, password: password ?? "" },
-    ...(url === undefined ? await localNode(dataDir) : { url, pin: rest.pin ?? null }),
+    pin: isLocal ? await findLocalPin(url, dataDir) : (rest.pin ?? null),
   };
 }
 
-/** @throws ChangeError that says how to start the local cluster; Error if its node does not pass */
-async function localNode(dataDir: string): Promise<Pick<Access, "url" | "pin">> {
-  const record = recordOfRunning(layoutOf(dataDir));
-  const url = nodeUrl(record, record.nodes[0]?.number ?? 1);
-  if (!record.tls) return { url, pin: null };
+/** The first member that is healthy. If none is, the first one: its error then says what is wrong. */
+async function chooseMember(members: readonly string[]): Promise<string> {
+  const [first = ""] = members;
+  if (members.length === 1) return first;
+  for (const member of members) {
+    const health = await get(new URL("/health", member), healthMsMax).catch(() => null);
+    if (health?.status === 200) return member;
+  }
+  return first;
+}
+
+/** @returns `null` without TLS. Rejects if the local cluster's node does not pass `verify`. */
+async function findLocalPin(url: string, dataDir: string): Promise<string | null> {
+  if (!url.startsWith("https:")) return null;
   // The node has another key after each start.
   const { verdict } = await judge(parseVerifyOptions(["--root", "dev", "--data-dir", dataDir]));
   const member = verdict.members.find(({ endpoint, pin }) => endpoint === url && pin !== null);
-  if (member !== undefined) return { url, pin: member.pin };
+  if (member !== undefined) return member.pin;
   throw new Error(`${url} does not pass \`dstack-cluster verify --root dev\``);
 }

@@ -20,7 +20,7 @@ export async function main(args: readonly string[]): Promise<Result> {
 /** @throws UsageError; Error if the chain cannot say */
 export async function judge(options: VerifyOptions): Promise<Report> {
   try {
-    const composed = await composedFor(options, options.target);
+    const composed = await composedFor(options);
     const trust = trustOf(options, composed);
     const place = await placeOf(options, composed);
     const verdict = await verifyCluster(options, place, trust);

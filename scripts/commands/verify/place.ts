@@ -5,9 +5,10 @@ import { type OsMeasurements, readOsMeasurements } from "../../../node/src/tee/o
 import { type Certificate, CertificateError } from "../../../node/src/tee/quote/certificates.ts";
 import { readRoot } from "../../../node/src/tee/quote/chainOfTrust.ts";
 import { intelRoot } from "../../../node/src/tee/quote/intelRoot.ts";
+import { defaultDataDir } from "../../lib/arguments.ts";
 import { UsageError } from "../../lib/command.ts";
 import { reasonOf } from "../../lib/failure.ts";
-import type { Composed } from "../../target/compose.ts";
+import { findComposeCluster } from "../../target/find.ts";
 import { recordOfRunning } from "../../testbed/cluster/control/client.ts";
 import { attestationRoot, layoutOf } from "../../testbed/cluster/layout.ts";
 import { nodeName, rpcUrlOf } from "../../testbed/cluster/node.ts";
@@ -34,16 +35,23 @@ export type Trust = {
   readonly osMeasurements: readonly OsMeasurements[];
 };
 
-/** The cluster of `docker compose up`, if `start` was never used here and no chain is named. */
-export async function composedFor(
-  { rpc, dataDir }: Pick<VerifyOptions, "rpc" | "dataDir">,
-  target: string | undefined,
-): Promise<Composed | null> {
-  const isElsewhere = rpc.length > 0 || readRecord(layoutOf(dataDir).record) !== null;
-  if (isElsewhere) return null;
-  // Loaded only when it is needed.
-  const { composedCluster } = await import("../../target/compose.ts");
-  return composedCluster(target === undefined);
+/** What the check needs from a cluster of `docker compose up`. */
+type Composed = {
+  readonly endpoint: Endpoint;
+  readonly contract: string;
+  readonly root: Buffer;
+};
+
+/** @returns `null` unless the options mean a cluster of `docker compose up` */
+export async function composedFor(options: VerifyOptions): Promise<Composed | null> {
+  const { rpc, root, dataDir, target, timeoutMs } = options;
+  if (rpc.length > 0 && root !== "dev") return null;
+  // A check changes nothing, so a data directory without a cluster does not rule out Compose.
+  const allowsCompose = dataDir === defaultDataDir || readRecord(layoutOf(dataDir).record) === null;
+  const cluster = await findComposeCluster({ dataDir, allowsCompose }, target);
+  if (cluster === null) return null;
+  const [contract, pem] = await Promise.all([cluster.readContract(), cluster.readRoot()]);
+  return { endpoint: cluster.openChain(timeoutMs), contract, root: pem };
 }
 
 /**
@@ -54,11 +62,12 @@ export async function composedFor(
 export async function placeOf(options: VerifyOptions, composed: Composed | null): Promise<Place> {
   const { target, rpc, timeoutMs } = options;
   const nodeUrl = target === undefined || target.startsWith("0x") ? null : target;
-  if (composed !== null && isPartOf(composed, target)) {
+  if (composed !== null) {
     const { endpoint, contract } = composed;
     const pinned = options.contract ?? contract;
     return {
-      endpoints: [endpoint],
+      endpoints:
+        rpc.length === 0 ? [endpoint] : rpc.map((url, at) => rpcEndpoint(url, at, timeoutMs)),
       contract: pinned,
       pinned: true,
       nodeUrl,
@@ -84,11 +93,6 @@ function namesIn(local: ClusterRecord | null): Place["nodeNames"] {
       wallet === null ? [] : [[wallet.toLowerCase(), nodeName(number)]],
     ),
   );
-}
-
-function isPartOf({ contract, origins }: Composed, target: string | undefined): boolean {
-  if (target === undefined || target === contract) return true;
-  return origins.includes(URL.parse(target)?.origin ?? "");
 }
 
 /** @throws UsageError if a file cannot be used */

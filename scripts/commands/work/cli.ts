@@ -8,15 +8,14 @@ import {
   httpUrl,
   percent,
   tokenOption,
-  urls,
   wei,
   wholeNumber,
 } from "../../lib/arguments.ts";
 import { newCommand } from "../../lib/command.ts";
+import { type MemberOptions, withMemberOptions } from "../../target/options.ts";
 import type { Policy } from "./device/policy.ts";
 
-export type Parsed = {
-  readonly cluster?: readonly string[];
+export type Parsed = MemberOptions & {
   readonly rpc?: string;
   readonly dataDir: string;
   readonly key: string;
@@ -51,7 +50,7 @@ export function command(): Command {
 }
 
 function withoutPolicy(): Command {
-  return newCommand({
+  const work = newCommand({
     name: "work",
     description:
       "Makes this machine a worker of a cluster's market: it takes jobs, runs them apart from everything else here, " +
@@ -72,12 +71,8 @@ function withoutPolicy(): Command {
       ["work --docker --cluster http://127.0.0.1:2379", "by way of `connect`"],
     ],
     ends: ["it has done what it was to do", "it could not begin"],
-  })
-    .option(
-      "--cluster <urls>",
-      "members of it, with commas between (default: the local one's)",
-      urls,
-    )
+  });
+  return withMemberOptions(work)
     .option(
       "--rpc <url>",
       "the cluster's chain, to be paid there (default: the local cluster's)",

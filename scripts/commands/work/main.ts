@@ -1,14 +1,11 @@
 /** `work`: takes jobs from a cluster's market until it is told to stop. */
-import { rpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
 import { reasonOf } from "../../lib/failure.ts";
 import { keyIn } from "../../lib/key.ts";
 import { say } from "../../lib/terminal.ts";
-import { recordOfRunning } from "../../testbed/cluster/control/client.ts";
-import { layoutOf } from "../../testbed/cluster/layout.ts";
-import { rpcUrlOf } from "../../testbed/cluster/node.ts";
+import { findChain, findMembers } from "../../target/find.ts";
+import { namedMembers } from "../../target/options.ts";
 import { accountOf } from "../job/account.ts";
-import { localMembers } from "../job/open.ts";
 import { command, lent, type Parsed } from "./cli.ts";
 import { containerProgram, removeLeftContainers, requireDocker } from "./container.ts";
 import { contentOf } from "./content.ts";
@@ -24,14 +21,14 @@ const callMsMax = 30_000;
 
 export async function main(args: readonly string[]): Promise<Result> {
   const options = command().parse(args, { from: "user" }).opts<Parsed>();
-  const { docker, wasm, dataDir, contract = null, contact = null, jobs = null } = options;
+  const { docker, wasm, contract = null, contact = null, jobs = null } = options;
   if (!docker && !wasm) throw new UsageError("expected --docker, --wasm or both: what it runs");
   if (docker) await requireDocker();
   const { agent, walletSecret } = options;
   const signer =
     agent === undefined ? await keyIn(options.key) : await memberAt(agent, walletSecret);
   const market = await openMarket({
-    members: options.cluster ?? localMembers(dataDir),
+    members: await findMembers(options),
     signer,
     contract,
     token: options.token,
@@ -79,20 +76,13 @@ export async function main(args: readonly string[]): Promise<Result> {
 
 /** Never uses a member's wallet: two senders from one account would hold up the member's own transactions. */
 async function settle(options: Parsed, market: Market, ending: AbortSignal): Promise<void> {
-  const rpcUrl = rpcUrlFor(options);
-  if (rpcUrl === null) {
+  if (options.rpc === undefined && namedMembers(options) !== undefined) {
     say('without --rpc, rewards wait for somebody to "job settle" them');
     return;
   }
-  const rpc = rpcEndpoint(rpcUrl, 0, callMsMax);
+  const rpc = await findChain(options, callMsMax);
   const account = accountOf(await keyIn(options.key), rpc);
   await settleEarnings({ market, rpc, account, say }, ending);
-}
-
-/** null: the endpoint of a cluster elsewhere is not known. */
-function rpcUrlFor({ rpc, cluster, dataDir }: Parsed): string | null {
-  if (rpc !== undefined) return rpc;
-  return cluster === undefined ? rpcUrlOf(recordOfRunning(layoutOf(dataDir)).basePort) : null;
 }
 
 function policyOf(options: Parsed): Policy | null {

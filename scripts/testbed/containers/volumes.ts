@@ -6,7 +6,7 @@
  */
 import { nodeName } from "../cluster/node.ts";
 import { docker } from "./docker.ts";
-import { type NodePart, paths } from "./parts.ts";
+import { labels, type NodePart, paths } from "./parts.ts";
 
 export type Purpose = "saved" | "clones";
 
@@ -57,7 +57,9 @@ export function workOn(node: NodePart, steps: readonly string[]): Promise<string
   const mounts = mountsOf(node);
   const confined = ["--network", "none", "--read-only", "--cap-drop", "ALL", "--user", node.user];
   const script = steps.join(" && ");
-  const options = [...confined, ...overOthersFiles, ...mounts];
+  // The image carries its project's label. With it, `docker compose up` would report this container in its output.
+  const outsideProject = ["--label", `${labels.project}=`];
+  const options = [...confined, ...overOthersFiles, ...mounts, ...outsideProject];
   return docker(["run", "--rm", ...options, node.image, "sh", "-c", script]);
 }
 

@@ -1,0 +1,35 @@
+/** A cluster that runs on this machine, as commands see it. `find.ts` decides which one a command is about. */
+import type { Endpoint } from "../../node/src/chain/endpoints/rpc.ts";
+import type { Layout } from "../testbed/cluster/layout.ts";
+
+export type LocalCluster = ProcessCluster | ComposeCluster;
+
+type Common = {
+  /** The nodes' URLs. */
+  readonly members: readonly string[];
+  /** @param timeoutMs for each response */
+  readonly openChain: (timeoutMs: number) => Endpoint;
+  /** The membership contract, in lower case. Rejects with a ChangeError if it is not deployed yet. */
+  readonly readContract: () => Promise<string>;
+};
+
+/** The cluster of `npm start`. */
+export type ProcessCluster = Common & {
+  readonly kind: "processes";
+  readonly layout: Layout;
+};
+
+/** The cluster of `docker compose up`. */
+export type ComposeCluster = Common & {
+  readonly kind: "compose";
+  readonly project: string;
+  /** PEM: the root certificate that its nodes trust instead of Intel's. */
+  readonly readRoot: () => Promise<Buffer>;
+};
+
+/** @param target a node's URL, or a contract's address in lower case */
+export async function belongsTo(cluster: LocalCluster, target: string): Promise<boolean> {
+  if (target.startsWith("0x")) return target === (await cluster.readContract().catch(() => null));
+  const origin = URL.parse(target)?.origin.replace("//localhost:", "//127.0.0.1:");
+  return cluster.members.some((member) => member === origin);
+}

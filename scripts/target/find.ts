@@ -1,0 +1,118 @@
+/**
+ * Finds the cluster that a command is about. All commands use the same order:
+ *
+ * 1. what an option names: members, a chain, or a Compose project;
+ * 2. the cluster that `start` runs on the data directory;
+ * 3. the Compose project of this folder, unless the user chose a data directory.
+ */
+import type { Endpoint } from "../../node/src/chain/endpoints/rpc.ts";
+import { defaultDataDir } from "../lib/arguments.ts";
+import { UsageError } from "../lib/command.ts";
+import { ChangeError } from "../lib/failure.ts";
+import { patientEndpoint } from "../lib/patientEndpoint.ts";
+import { complain } from "../lib/terminal.ts";
+import { belongsTo, type ComposeCluster, type LocalCluster } from "./cluster.ts";
+import { type MemberOptions, namedMembers } from "./options.ts";
+import { openProcessCluster } from "./processes.ts";
+
+export type ClusterChoice = {
+  readonly dataDir: string;
+  /** Whether a Compose project may be meant. Default: whether the data directory is the default one. */
+  readonly allowsCompose?: boolean;
+};
+
+/** A command may look for its cluster several times, but names it once. */
+const announced = new Set<string>();
+
+/**
+ * Rejects with a ChangeError that says how to start a cluster if none runs, and with a UsageError if several Compose
+ * projects do.
+ */
+export async function findLocalCluster(
+  choice: ClusterChoice & MemberOptions,
+): Promise<LocalCluster> {
+  // If several clusters run, a named member tells which one is meant.
+  const [member] = namedMembers(choice) ?? [];
+  const named = member === undefined ? null : await findComposeCluster(choice, member);
+  const compose = named ?? (await findComposeCluster(choice));
+  if (compose !== null) return compose;
+  try {
+    return openProcessCluster(choice.dataDir);
+  } catch (error) {
+    if (!(error instanceof ChangeError && allowsCompose(choice))) throw error;
+    const other = "No Compose project of this folder runs either; `docker compose up` starts one";
+    throw new ChangeError(`${error.message}. ${other}`, { cause: error });
+  }
+}
+
+/**
+ * For commands that treat the two kinds of cluster differently.
+ *
+ * @param target a node's URL or a contract's address, which the cluster must have
+ * @returns `null` if no Compose project is meant
+ */
+export async function findComposeCluster(
+  choice: ClusterChoice,
+  target?: string,
+): Promise<ComposeCluster | null> {
+  const projects = await findComposeProjects(choice, target);
+  const matching: ComposeCluster[] = [];
+  for (const project of projects) {
+    const opening = (await import("./compose.ts")).openComposeCluster(project);
+    // A project that is still being created must not get in the way of a cluster elsewhere.
+    const cluster = await (target === undefined ? opening : opening.catch(() => null));
+    if (cluster === null) continue;
+    if (target === undefined || (await belongsTo(cluster, target))) matching.push(cluster);
+  }
+  const [cluster, another] = matching;
+  if (cluster === undefined) return null;
+  if (another !== undefined) {
+    const names = matching.map(({ project }) => project).join(", ");
+    throw new UsageError(
+      `several Compose projects of this folder run: ${names}; choose one with COMPOSE_PROJECT_NAME`,
+    );
+  }
+  if (!announced.has(cluster.project)) complain(`Using Compose project ${cluster.project}`);
+  announced.add(cluster.project);
+  return cluster;
+}
+
+/** The names of the Compose projects that may be meant. Empty if the cluster of `start` is. */
+export async function findComposeProjects(
+  choice: ClusterChoice,
+  target?: string,
+): Promise<readonly string[]> {
+  if (!allowsCompose(choice) || (await runsAsProcesses(choice.dataDir, target))) return [];
+  // Loaded only when it is needed.
+  return (await import("./compose.ts")).listComposeProjects();
+}
+
+/** The members that `--cluster` or `--url` names, or else the local cluster's. */
+export async function findMembers(
+  options: ClusterChoice & MemberOptions,
+): Promise<readonly string[]> {
+  return namedMembers(options) ?? (await findLocalCluster(options)).members;
+}
+
+/** The chain that `--rpc` names, or else the local cluster's. */
+export async function findChain(
+  options: ClusterChoice & MemberOptions & { readonly rpc?: string },
+  timeoutMs: number,
+): Promise<Endpoint> {
+  if (options.rpc !== undefined) return patientEndpoint(options.rpc, timeoutMs);
+  return (await findLocalCluster(options)).openChain(timeoutMs);
+}
+
+function allowsCompose(choice: ClusterChoice): boolean {
+  return choice.allowsCompose ?? choice.dataDir === defaultDataDir;
+}
+
+async function runsAsProcesses(dataDir: string, target: string | undefined): Promise<boolean> {
+  try {
+    const cluster = openProcessCluster(dataDir);
+    return target === undefined || (await belongsTo(cluster, target));
+  } catch (error) {
+    if (error instanceof ChangeError) return false;
+    throw error;
+  }
+}
