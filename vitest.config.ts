@@ -36,6 +36,9 @@ const ownProcess = {
   setupFiles: ["test/support/endChildren.ts"],
 };
 
+// Commands under test must not find a Compose cluster that a developer runs from this folder.
+Object.assign(process.env, { COMPOSE_PROJECT_NAME: "dstack-cluster-none" });
+
 /** Each takes well over a minute, much of it waiting. If one began last, the other workers would idle meanwhile. */
 const longFiles =
   /\/(atMostOnce|chaos|compose|console|earlierSystems|fault|image|members|postgres|registry)\.test\.ts$/;

@@ -1,27 +1,108 @@
+import { execFile } from "node:child_process";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { join, resolve } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { succeed } from "../support/commandLine.ts";
+import { rpcEndpoint } from "../../node/src/chain/endpoints/rpc.ts";
+import { type Ended, program, succeed } from "../support/commandLine.ts";
+import { sharedFolder } from "../support/folders.ts";
 import { docker, openProject, type Project } from "./project.ts";
 
 const services = ["node1", "node2", "node3"] as const;
+const folder = sharedFolder();
 let project: Project;
 let value = 0;
 
 beforeAll(async () => {
   project = await openProject();
-  await project.compose("up", "--build", "--wait");
+  await project.compose("build");
+  await project.compose("up", "--wait");
 });
 
 afterAll(async () => {
   await project.remove();
 });
 
+test("`up --wait` returns once the ready message is printed, with the published ports", async () => {
+  const message = await project.compose("logs", "ready");
+  expect(message).toContain(`curl -X POST ${project.urls[0]}/increment`);
+  expect(message).toContain(`curl ${project.urls[1]}/status`);
+});
+
+test("the chain is published, and leaves 8545 to the project with the default ports", async () => {
+  const address = (await project.compose("port", "chain", "8545")).trim();
+  expect(address).toMatch(/^127\.0\.0\.1:48\d{3}$/);
+  const chainId = await rpcEndpoint(`http://${address}`, 0, 60_000).call("eth_chainId", []);
+  expect(Number(chainId)).toBe(31_337);
+});
+
+test("the nodes follow the job book, the deployment book and the governance", async () => {
+  const read = async (path: string) => (await fetch(`${project.urls[0]}${path}`)).json();
+  for (const name of ["jobbook", "deploymentbook", "governor"]) {
+    expect(await read(`/api/v1/events/sources/${name}`)).toHaveProperty("address");
+  }
+  expect(await read("/api/tokenomics/stats")).toMatchObject({ supply: expect.any(String) });
+});
+
+test("each node's token has the name of its service", async () => {
+  for (const [position, url] of project.urls.entries()) {
+    const status = await (await fetch(`${url}/status`)).json();
+    expect(status).toMatchObject({ node: { name: services[position] } });
+  }
+});
+
+test.each([
+  ["status"],
+  ["doctor"],
+  ["store", "save", "keys.jsonl"],
+  ["deployment", "list"],
+  ["governance", "list"],
+])("%s finds the project, and says so once", async (...args) => {
+  const { stderr } = await succeedInProject(args);
+  expect(stderr).toBe(`Using Compose project ${project.name}\n`);
+});
+
+test("a job is paid for on its chain, and a worker completes it", async () => {
+  const job = [
+    "--module",
+    resolve("scripts/commands/demo/words.wasm"),
+    "--input",
+    resolve("LICENSE"),
+  ];
+  await succeedInProject(["job", "post", ...job, "--reward", "1"]);
+  const work = ["work", "--wasm", "--jobs", "1"];
+  expect((await succeedInProject(work)).stdout).toContain("1 jobs completed");
+});
+
+test("a proposal on its chain reaches the nodes", async () => {
+  const governance = (...args: readonly string[]) =>
+    succeedInProject(["governance", ...args, "--yes"]);
+  await governance("stake", "100000");
+  await governance("propose", "SUSPECT_AFTER_MS=3000", "--why", "a slow network");
+  const proposals = async () =>
+    (await fetch(`${project.urls[0]}/api/v1/governance/proposals`)).text();
+  await expect.poll(proposals).toContain("a slow network");
+});
+
+test("join, leave and stop say what to do instead", async () => {
+  for (const args of [["join"], ["leave", "2"]]) {
+    const { code, stderr } = await runInProject(args);
+    expect(stderr).toMatch(/does not work on a Compose cluster.*`npm start`/);
+    expect(code).toBe(1);
+  }
+  const { stdout } = await succeedInProject(["stop"]);
+  expect(stdout).toContain(`docker compose -p ${project.name} down`);
+});
+
+test("a data directory that the user names is never taken for the project", async () => {
+  const { stderr } = await runInProject(["store", "save", "-", "--data-dir", folder]);
+  expect(stderr).toContain(`there is no cluster in ${folder}`);
+});
+
 test("a cluster of containers counts at every node", async () => {
   for (const url of project.urls) await increment(url);
 });
 
-test("its members are verified from here, though it publishes neither chain nor root", async () => {
+test("its members are verified from here, by the root in its simulator", async () => {
   const nowhere = ["--data-dir", join(tmpdir(), "no-cluster-here")];
   const args = ["verify", "--root", "dev", "--json", ...nowhere];
   const verify = (name: string) => succeed(args, { COMPOSE_PROJECT_NAME: name });
@@ -38,6 +119,10 @@ test("it goes on without the leader's container, and heals by `up`", async () =>
   for (const url of survivors) await increment(url);
   expect(survivors).toContain(project.urls[await leaderOf(survivors[0] ?? "")]);
 
+  const { code, stdout } = await runInProject(["doctor"]);
+  expect(stdout).toContain(`not running: ${services[leader]} (exited)`);
+  expect(code).toBe(1);
+
   await project.compose("up", "--wait");
   for (const url of project.urls) await increment(url);
 });
@@ -49,6 +134,7 @@ test("it resumes its counter after its containers were removed, also from files 
   await project.compose("up", "--wait");
   for (const url of project.urls) await increment(url);
   expect(await project.compose("logs", "set-up")).toContain("found on chain");
+  expect(await project.compose("logs", "ready")).toContain("The cluster is ready");
 });
 
 test("its own containers are not root, cannot write to their image, and hold no tools", async () => {
@@ -92,6 +178,22 @@ test("a node ends by itself on SIGTERM", async () => {
     "0",
   );
 });
+
+/** Runs a command in a folder without a data directory or a deployment, which would come before Compose. */
+function runInProject(args: readonly string[]): Promise<Ended> {
+  const options = { cwd: folder, env: { ...process.env, COMPOSE_PROJECT_NAME: project.name } };
+  return new Promise((done) => {
+    execFile(process.execPath, [resolve(program), ...args], options, (error, stdout, stderr) =>
+      done({ code: error === null ? 0 : Number(error.code), stdout, stderr }),
+    );
+  });
+}
+
+async function succeedInProject(args: readonly string[]): Promise<Ended> {
+  const ended = await runInProject(args);
+  expect(ended.code, ended.stdout + ended.stderr).toBe(0);
+  return ended;
+}
 
 /** Each result must be one more than the last, whichever node is called: no call is lost or counted twice. */
 async function increment(url: string): Promise<void> {

@@ -1,4 +1,4 @@
-/** The last words of `docker compose up`: where the cluster is, and what to try. */
+/** The message at the end of `docker compose up`: where the cluster is, and what to try. */
 import { columns } from "../../lib/columns.ts";
 
 export type ReadyCluster = {
@@ -31,14 +31,13 @@ export function formatReadyMessage(cluster: ReadyCluster): string {
     "",
     ...columns(places).map((row) => `  ${row}`),
     "",
-    ...(needsToken ? ["Permissions are on: `npx dstack-cluster login` prints a token.", ""] : []),
+    ...(needsToken ? ["Permissions are on: calls need a token. See docs/store.md.", ""] : []),
     "Try this in another terminal:",
     "",
     `  ${curl} -X POST ${urlAt(0)}/increment${token}`,
     `  ${curl} ${urlAt(1)}/status`,
-    "  npm ci   # once, for the following",
-    needsToken ? "  npm run fault -- kill leader" : "  scripts/failures/kill-leader.sh",
-    "  npx dstack-cluster status",
+    ...(needsToken ? [] : ["  scripts/failures/kill-leader.sh"]),
+    "  npm ci && npx dstack-cluster status",
     "",
     "`docker compose down` stops the cluster, and keeps its data.",
   ].join("\n");

@@ -1,0 +1,54 @@
+import { createServer } from "node:http";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { main as store } from "../../../scripts/commands/store/main.ts";
+import { commands } from "../../../scripts/commands/table.ts";
+import { findLocalCluster, findMembers } from "../../../scripts/target/find.ts";
+import { temporaryFolder } from "../../support/folders.ts";
+import { listenLocally } from "../../support/servers.ts";
+
+const [first, second] = ["http://127.0.0.1:1", "http://127.0.0.1:2"] as const;
+
+test.each(["job", "work", "governance", "adapter", "deployment", "run", "store"])(
+  "%s takes both --url and --cluster",
+  async (name) => {
+    const command = (await commands.get(name)?.options())?.command();
+    const options = command?.options.map(({ long }) => long);
+    expect(options).toEqual(expect.arrayContaining(["--url", "--cluster"]));
+  },
+);
+
+test("--url and --cluster are refused together", async () => {
+  await expect(store(["save", "-", "--url", first, "--cluster", second])).rejects.toThrow(
+    "cannot be used with option '--url <url>'",
+  );
+});
+
+test("named members need no local cluster", async () => {
+  const dataDir = temporaryFolder();
+  expect(await findMembers({ dataDir, url: first })).toEqual([first]);
+  expect(await findMembers({ dataDir, cluster: [first, second] })).toEqual([first, second]);
+});
+
+test("without a cluster, the error names Compose only if it was looked for", async () => {
+  const dataDir = temporaryFolder();
+  await expect(findLocalCluster({ dataDir })).rejects.toThrow(/start .* makes one$/);
+  await expect(findLocalCluster({ dataDir, allowsCompose: true })).rejects.toThrow(
+    /start .* makes one.*`docker compose up` starts one$/,
+  );
+});
+
+test("store uses the first healthy member of a list", async () => {
+  const asked: string[] = [];
+  async function startMember(name: string, health: number): Promise<string> {
+    const server = createServer(({ url }, response) => {
+      if (url !== "/health") asked.push(name);
+      response.writeHead(url === "/health" ? health : 400).end("{}");
+    });
+    return `http://127.0.0.1:${await listenLocally(server)}`;
+  }
+  const members = [await startMember("unhealthy", 503), await startMember("healthy", 200)];
+  const file = join(temporaryFolder(), "keys.jsonl");
+  await expect(store(["save", file, "--cluster", members.join(",")])).rejects.toThrow();
+  expect(new Set(asked)).toEqual(new Set(["healthy"]));
+});
