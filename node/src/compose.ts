@@ -4,6 +4,7 @@
  * Order matters for whoever watches: clients are answered (with what the node waits for) before the
  * guest agent, the chain or a peer has answered the node.
  */
+
 import { addressWith, hasPlaceholders } from "./config/placeholders.ts";
 import { ClusterError, describe } from "./errors.ts";
 import type { HttpServer } from "./http/server.ts";
@@ -19,6 +20,7 @@ import { startDaemons } from "./runtime/hosting/daemons.ts";
 import { newNodeState } from "./runtime/nodeState.ts";
 import { sha256Chain } from "./storage/digest.ts";
 import { openJournal } from "./storage/journal.ts";
+import { isIntelRoot } from "./tee/quote/intelRoot.ts";
 import { loggingCounts } from "./telemetry/debugLog.ts";
 import { watchNode } from "./telemetry/gauges.ts";
 import { withSlots } from "./telemetry/withSlots.ts";
@@ -48,6 +50,7 @@ export async function startNode(options: NodeOptions): Promise<Node> {
   const endpoint = hasPlaceholders(config.endpoint) ? null : config.endpoint;
   const startedMs = performance.now();
   const nodeState = newNodeState({ bootKey, endpoint, version, startedMs }, metrics.count);
+  nodeState.attestationRoot = isIntelRoot(options.files.attestationRoot) ? "intel" : "other";
   const log = withSlots(
     options.log,
     () => nodeState.identity?.wallet,

@@ -73,20 +73,39 @@ afterAll(async () => {
   if (noBrowser === null) await rm(dataDir, { recursive: true, force: true });
 });
 
+test("the overview shows each member's name, token and wallet, and that its quote is simulated", async () => {
+  type Member = { readonly name: string; readonly tokenId: string; readonly wallet: string };
+  const members = await getJson<readonly Member[]>(`${url(0)}/members`);
+  const page = await open(0);
+  const rows = page.locator(".members tbody tr");
+  await expect
+    .poll(() => rows.locator("th strong").allTextContents(), patience)
+    .toEqual(["node1", "node2", "node3"]);
+  for (const { name, tokenId, wallet } of members) {
+    const row = rows.filter({ has: page.getByRole("rowheader", { name }) });
+    expect(await row.locator('[data-name="Token"]').textContent()).toBe(`#${tokenId}`);
+    expect(await row.locator('[data-name="Wallet"]').textContent()).toContain(wallet);
+    await row.getByText("simulated", { exact: true }).waitFor();
+  }
+  await page.getByText("simulated TEE").waitFor();
+  const misleading = page.getByText(/verified|slot \d/i).filter({ visible: true });
+  expect(await misleading.allTextContents()).toEqual([]);
+});
+
 test("it follows the loss of a leader within two seconds, without a reload", async () => {
   const first = await leader();
   const page = await open(followerOf(first));
   await expect.poll(() => headline(page).textContent(), patience).toMatch(/leads/);
-  const before = await headline(page).locator("span").first().textContent();
   await page.evaluate("globalThis.isSame = true");
   await cluster.kill(first, "SIGKILL");
-  const another = (at: number) => at >= 0 && at !== first;
-  await expect.poll(leader, patience).toSatisfy(another);
-  const shown = () => headline(page).locator("span").first().textContent();
-  // It may briefly still show the previous leader.
-  const newer = (text: string | null) => text !== before && /leads$/.test(text ?? "");
-  await expect.poll(shown, { timeout: 2_000 }).toSatisfy(newer);
-  expect(await page.locator(".changes li").first().textContent()).toMatch(/voted in by slots/);
+  const survivor = `node[${positions.flatMap((at) => (at === first ? [] : at + 1)).join("")}]`;
+  await expect
+    .poll(() => headline(page).textContent(), patience)
+    .toMatch(new RegExp(`^1 of 3 down: one more failure stops writes ${survivor} leads$`));
+  const votes = `${survivor} was voted in by ${survivor} and ${survivor}`;
+  await expect
+    .poll(() => page.locator(".changes li").first().textContent(), patience)
+    .toMatch(new RegExp(`${votes}transaction .*0x[0-9a-f]{64}`));
   expect(await page.evaluate("globalThis.isSame")).toBe(true);
   await cluster.restart(first);
 });
@@ -97,7 +116,7 @@ test("where its own node ends it goes on at another, and comes back", async () =
   await expect.poll(() => headline(page).textContent(), patience).toMatch(/leads/);
   await cluster.kill(first, "SIGKILL");
   const source = () => page.locator("#source").textContent();
-  await expect.poll(source, { timeout: 2_000 }).toMatch(/is away: as seen by/);
+  await expect.poll(source, { timeout: 2_000 }).toMatch(/is unreachable: as seen by/);
   await expect.poll(() => headline(page).textContent(), patience).toMatch(/leads/);
   await cluster.restart(first);
   await expect.poll(source, patience).toBe(new URL(url(first)).host);
@@ -121,7 +140,7 @@ test("a benchmark shows its figures, or ends at once when it is told to", async 
   const its = page.getByRole("region", { name: "Benchmark" });
   await its.getByRole("button", { name: "Start" }).click();
   await its.getByText("Done.").waitFor();
-  expect(await its.locator("dl").textContent()).toMatch(/^Writes a second[\d,.]+Half/);
+  expect(await its.locator("dl").textContent()).toMatch(/^Writes per second[\d,.]+Write latency/);
   await its.getByRole("button", { name: "Start" }).click();
   await its.getByRole("button", { name: "Stop" }).click();
   await its.getByText("Done.").waitFor();
@@ -152,16 +171,18 @@ test("it says when the node is starting, and shows all once it serves", async ()
   expect(await page.locator(".members tbody tr").count()).toBe(3);
 });
 
-test("it says when there is no leader, and who is missing", async () => {
+test("it says when there is no quorum, and who is missing", async () => {
   const [first, second] = [await leader(), followerOf(await leader())];
   const page = await open((second + 1) % positions.length);
   await expect.poll(() => headline(page).textContent(), patience).toMatch(/leads/);
   await Promise.all([first, second].map((position) => cluster.kill(position, "SIGKILL")));
-  await expect.poll(() => headline(page).textContent(), patience).toMatch(/^No leader/);
+  await expect
+    .poll(() => headline(page).textContent(), patience)
+    .toMatch(/^2 of 3 down: writes have stopped/);
   await expect
     .poll(() => page.locator(".tile").first().textContent(), patience)
     .toMatch(/1 member missing/);
-  expect(await page.getByText("out of touch").count()).toBe(2);
+  expect(await page.getByText("unreachable", { exact: true }).count()).toBe(2);
   await Promise.all([first, second].map((position) => cluster.restart(position)));
 });
 
@@ -186,7 +207,7 @@ test("it says that the chain is away, while writes go on", async () => {
   await cluster.stopChain();
   await expect
     .poll(() => page.locator(".concerns").textContent(), { timeout: 90_000 })
-    .toMatch(/The chain is away for slots? .* since .*: writes go on/);
+    .toMatch(/The chain is unreachable for node\d.* since .*: writes go on/);
   await increment(url(0));
   await cluster.startChain();
 });
@@ -253,7 +274,7 @@ test("a job is followed from its funding to the proof that pays for it", async (
   const done = { fence, result: [job.module], exitCode: 0, output: "three words" };
   await market.say(worker, "POST /api/v1/jobs/c1/complete", done);
   await page.getByRole("link", { name: job.module }).waitFor();
-  await page.getByText("What it said").click();
+  await page.getByText("Output", { exact: true }).click();
   await page.getByText("three words").waitFor();
   await market.say(creator, "POST /api/v1/jobs/c1/confirm", { quality: 90 });
   await row.getByText("confirmed").waitFor();
@@ -308,7 +329,7 @@ test("a vote is cast by the browser's wallet, and counted", async () => {
   await proposal.getByRole("button", { name: "Queue it" }).click();
   await proposal.getByText("queued", { exact: true }).waitFor();
   await page.clock.setFixedTime(Date.now() + 90_000);
-  await proposal.getByRole("button", { name: "Have it done" }).click();
+  await proposal.getByRole("button", { name: "Execute" }).click();
   await proposal.getByText("executed", { exact: true }).waitFor();
 });
 
@@ -342,7 +363,7 @@ test("with permissions on it asks who you are", async () => {
   await page.getByText("Permissions are on: sign in").waitFor();
   const jobs = await open(1, "#jobs");
   await jobs.getByRole("table", { name: "Jobs" }).getByRole("link", { name: "c1" }).waitFor();
-  await jobs.getByText("pays by proof").waitFor();
+  await jobs.getByText("pays when anyone submits the proof").waitFor();
   await page.getByRole("button", { name: "Sign in" }).click();
   await page.getByLabel("User").fill("root");
   await page.getByLabel("Password").fill("wrong");

@@ -1,11 +1,13 @@
 /** The page: its views, and the stream that keeps them up to date. */
+import { simulatedNote } from "./attestation.js";
 import { deployments } from "./deployments.js";
 import { h, setAttribute, setText } from "./dom.js";
 import { drills } from "./drills.js";
-import { headline } from "./facts.js";
 import { placeOf } from "./format.js";
 import { governance } from "./governance.js";
+import { headline } from "./headline.js";
 import { market } from "./market.js";
+import { withNames } from "./names.js";
 import { overview } from "./overview.js";
 import { services } from "./services.js";
 import { sessionButton } from "./session.js";
@@ -29,6 +31,7 @@ const views = {
 const source = byId("source");
 const waiting = h("p", { class: "quiet" }, "Connecting…");
 
+setAttribute(byId("simulated"), "title", simulatedNote);
 sessionButton(byId("session"));
 main.replaceChildren(waiting, ...Object.values(views).map(({ element }) => element));
 addEventListener("hashchange", route);
@@ -39,7 +42,8 @@ route();
 function onReport(next, origin) {
   // The addresses that this page may reach were fixed when it was served, by a node that did not know the members yet.
   if (report?.members === null && next.members !== null) location.reload();
-  report = next;
+  report = withNames(next);
+  byId("simulated").hidden = report.status.attestationRoot !== "other";
   waiting.hidden = true;
   const isHome = origin === location.origin;
   setAttribute(source, "class", isHome ? "source" : "source away");
@@ -50,12 +54,12 @@ function onReport(next, origin) {
 
 function awayFrom(origin) {
   const link = h("a", { href: origin, rel: "noreferrer" }, placeOf(origin));
-  return [`${location.host} is away: as seen by `, link];
+  return [`${location.host} is unreachable: as seen by `, link];
 }
 
 function onSilence() {
   setAttribute(source, "class", "source away");
-  setText(source, `${location.host} is away`);
+  setText(source, `${location.host} is unreachable`);
   if (report !== null) views.overview.silent();
   speak("No member answers");
 }

@@ -11,8 +11,8 @@ export function benchmark() {
   const bar = h("progress", { hidden: "", "aria-label": "Benchmark" });
   const statusLine = h("p", { role: "status" });
   const results = pairs([
-    ...["Writes a second", "Half of them within", "99 % within"],
-    ...["Reads a second", "Half of these within", "99 % of these within"],
+    ...["Writes per second", "Write latency, median", "Write latency, p99"],
+    ...["Reads per second", "Read latency, median", "Read latency, p99"],
     "Failed",
   ]);
   results.element.hidden = true;

@@ -1,10 +1,16 @@
 /** Compares the contract with the nodes, and shows how much a rollback of all hosts could lose. */
 import { h, pairs, panel, setText } from "./dom.js";
 import { ago, count, counted, duration } from "./format.js";
+import { memberName, nameInSlot } from "./names.js";
 
 export function chainPanel() {
   const verdict = h("p");
-  const rows = pairs(["Contract names", "Nodes follow", "Last read", "Last anchor"]);
+  const rows = pairs([
+    "Leader on the contract",
+    "Serving leader",
+    "Contract last read",
+    "Log anchored up to",
+  ]);
   const stake = h("p");
   const where = h("p", { class: "quiet hash" });
   return {
@@ -21,21 +27,24 @@ export function chainPanel() {
 
 function agreement({ status, contract, health }) {
   if (contract === null) return "The contract has not been read yet.";
-  if (status.chain.problem !== undefined) return "The chain is away: this is what it said last.";
-  if (status.leader === null || !health.ok) return "Whom the contract names does not lead here.";
+  if (status.chain.problem !== undefined)
+    return "The chain is unreachable. This is its last known state.";
+  if (status.leader === null || !health.ok)
+    return "This node is not in touch with the leader that the contract names.";
   return status.leader.slot === contract.leader
     ? "Both agree on who leads."
     : "They differ: a change of leader is under way.";
 }
 
-function named({ status, contract }) {
-  const leader = contract?.leader ?? null;
-  return leader === null ? "nobody yet" : `slot ${leader}, mandate ${status.mandate}`;
+function named(report) {
+  const slot = report.contract?.leader ?? null;
+  if (slot === null) return "none yet";
+  return `${nameInSlot(report, slot)}, mandate ${report.status.mandate}`;
 }
 
 function followed({ status, health }) {
-  if (status.leader === null || !health.ok) return "nobody";
-  return `slot ${status.leader.slot}, term ${status.term}`;
+  if (status.leader === null || !health.ok) return "none";
+  return `${memberName(status.leader.wallet)}, term ${status.term}`;
 }
 
 function read({ status: { chain } }) {
@@ -43,14 +52,14 @@ function read({ status: { chain } }) {
 }
 
 function anchored({ status: { anchor } }) {
-  return anchor === null ? "none" : `entry ${count(anchor.index)}`;
+  return anchor === null ? "no anchor yet" : `entry ${count(anchor.index)}`;
 }
 
 /** All hosts together can take back what no anchor on the chain covers. */
 function atStake({ unanchored }) {
   if (unanchored === null) return "";
   const { entries, ageMs } = unanchored;
-  if (entries === 0) return "A rollback of all hosts could cost nothing.";
+  if (entries === 0) return "All entries are anchored on the chain.";
   const span = ageMs === null ? "" : `, ${duration(ageMs)} of writes`;
-  return `A rollback of all hosts could cost ${counted(entries, "entry", "entries")}${span}.`;
+  return `Not anchored on the chain yet: ${counted(entries, "entry", "entries")}${span}. A rollback of all hosts could lose that much.`;
 }

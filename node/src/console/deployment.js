@@ -1,6 +1,7 @@
 /** One deployment: its replicas, what happened to it last, and what they print. */
 import { h, keepList, setAttribute, setText } from "./dom.js";
-import { count, duration, memberName, placeOf, timeOf } from "./format.js";
+import { count, duration, placeOf, timeOf } from "./format.js";
+import { memberName } from "./names.js";
 import { change, read, readText } from "./read.js";
 import { liveTable } from "./table.js";
 
@@ -9,14 +10,14 @@ const logsEveryMs = 3_000;
 const tones = { healthy: "good", unhealthy: "bad", exited: "bad", lost: "bad", silent: "bad" };
 
 const columns = {
-  Member: memberName,
+  Member: ({ member }) => memberName(member),
   State: ({ state, exitCode, done }) => ({
     text: (done ? "done" : state) + (exitCode === null ? "" : `, exit code ${exitCode}`),
     tone: done ? "good" : tones[state],
   }),
-  For: ({ sinceMs }) => duration(Date.now() - sinceMs),
+  "Time in state": ({ sinceMs }) => duration(Date.now() - sinceMs),
   Restarts: ({ restarts }) => (restarts === 0 ? "–" : count(restarts)),
-  "Reached at": { links: ({ urls }) => urls.map(({ url }) => ({ text: placeOf(url), href: url })) },
+  URLs: { links: ({ urls }) => urls.map(({ url }) => ({ text: placeOf(url), href: url })) },
   Reason: ({ reason }) => reason ?? "–",
 };
 
@@ -62,12 +63,12 @@ export function deploymentView(name, { ask, onChange }) {
 /** The planner's reason for each replica's member. */
 function placementOf() {
   const list = h("ul");
-  const element = h("details", {}, h("summary", {}, "Why they run there"), list);
+  const element = h("details", {}, h("summary", {}, "Reasons for the placement"), list);
   const show = keepList(
     list,
     ({ id }) => id,
     (replica) => ({
-      element: h("li", {}, `${replica.id} at ${memberName(replica)}: ${replica.placement}`),
+      element: h("li", {}, `${replica.id} at ${memberName(replica.member)}: ${replica.placement}`),
       update: () => undefined,
     }),
   );
@@ -208,7 +209,7 @@ function pastOf(name) {
   );
   let seen = "";
   return {
-    element: h("div", {}, h("h3", {}, "What happened last"), list),
+    element: h("div", {}, h("h3", {}, "Recent events"), list),
     update({ changedMs, image, waiting, replicas }) {
       const states = replicas.map(({ id, state, sinceMs }) => [id, state, sinceMs]);
       const now = JSON.stringify([changedMs, image, waiting, states]);
@@ -226,15 +227,15 @@ function pastOf(name) {
 
 function storyOf(happening) {
   const { atMs, replica, state, text } = happening;
-  const turn = state === null ? null : `${memberName(happening)} ${state}`;
+  const turn = state === null ? null : `${memberName(happening.member)} ${state}`;
   const story = [turn, text].filter((part) => part !== null).join(": ");
   return { key: `${atMs} ${replica} ${story}`, atMs, text: story };
 }
 
 /** Fetched only while the user has them open. */
 function logsOf(name) {
-  const text = h("pre", { tabindex: "0", role: "region", "aria-label": `What ${name} printed` });
-  const element = h("details", {}, h("summary", {}, "What they printed last"), text);
+  const text = h("pre", { tabindex: "0", role: "region", "aria-label": `Logs of ${name}` });
+  const element = h("details", {}, h("summary", {}, "Recent logs"), text);
   let askedMs = Number.NEGATIVE_INFINITY;
   return {
     element,

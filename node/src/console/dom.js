@@ -1,5 +1,7 @@
 /** Elements without a framework: made once, then changed only where what they show has changed. */
 
+import { shortOf } from "./format.js";
+
 const svgTags = new Set(["svg", "g", "path", "circle", "line", "text"]);
 
 /**
@@ -52,6 +54,12 @@ export function keepList(parent, keyOf, make) {
         parent.insertBefore(row.element, parent.children[at]);
     }
   };
+}
+
+/** A wallet or a hash in short form. The user can open it to see all of it, and `details`. */
+export function shortHash(hash, label, ...details) {
+  const summary = h("summary", {}, label, h("code", {}, shortOf(hash)));
+  return h("details", { class: "short-hash" }, summary, h("code", {}, hash), ...details);
 }
 
 /** A part of a page with its heading. */

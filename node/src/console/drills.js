@@ -3,7 +3,8 @@ import { benchmark } from "./benchmark.js";
 import { h, panel, setText } from "./dom.js";
 import { ask } from "./etcd.js";
 import { seated } from "./facts.js";
-import { linkOf, placeOf, slotName } from "./format.js";
+import { linkOf, placeOf } from "./format.js";
+import { memberName } from "./names.js";
 
 export function drills() {
   const parts = [handOver(), benchmark()];
@@ -35,13 +36,13 @@ function handOver() {
     event.preventDefault();
     drill = {
       sinceMs: performance.now(),
-      from: members.find(({ role }) => role === "leader")?.slot,
+      from: members.find(({ role }) => role === "leader")?.wallet,
     };
     start.disabled = true;
-    setText(statusLine, "Asked for…");
+    setText(statusLine, "Handing over…");
     try {
       const { members: known } = await ask("cluster/member/list", {});
-      const { endpoint } = members.find(({ slot }) => String(slot) === choice.value);
+      const { endpoint } = members.find(({ wallet }) => wallet === choice.value);
       const target = known.find(({ clientURLs }) => clientURLs.includes(endpoint));
       await ask("maintenance/transfer-leadership", { targetID: target.ID });
     } catch (error) {
@@ -52,14 +53,16 @@ function handOver() {
   }
 
   function offer(others) {
-    const slots = others.map(({ slot }) => String(slot));
-    if ([...choice.options].map(({ value }) => value).join() === slots.join()) return;
-    choice.replaceChildren(...slots.map((slot) => h("option", { value: slot }, slotName(slot))));
+    const offered = [...choice.options].map(({ value, text }) => [value, text]);
+    if (offered.join() === others.map(({ wallet, name }) => [wallet, name]).join()) return;
+    choice.replaceChildren(
+      ...others.map(({ wallet, name }) => h("option", { value: wallet }, name)),
+    );
   }
 
   return {
     element: panel(
-      "Another leader",
+      "Change the leader",
       h("p", { class: "quiet" }, about),
       form,
       elsewhere,
@@ -68,13 +71,16 @@ function handOver() {
     update(report) {
       members = seated(report);
       const { leader, role } = report.status;
-      offer(members.filter(({ slot }) => slot !== leader?.slot));
+      offer(members.filter(({ wallet }) => wallet !== leader?.wallet));
       form.hidden = role !== "leader";
       elsewhere.hidden = role === "leader";
       showWay(elsewhere, leader);
-      if (drill === null || leader === null || leader.slot === drill.from) return;
+      if (drill === null || leader === null || leader.wallet === drill.from) return;
       const tookMs = Math.round(performance.now() - drill.sinceMs);
-      setText(statusLine, `${slotName(leader.slot)} leads, ${tookMs} ms after it was asked for.`);
+      setText(
+        statusLine,
+        `${memberName(leader.wallet)} leads, ${tookMs} ms after it was asked for.`,
+      );
       drill = null;
     },
   };
@@ -84,7 +90,9 @@ function handOver() {
 function showWay(element, leader) {
   const text =
     leader === null ? "There is no leader to hand over." : "Only the leader hands over: ";
-  if (element.firstChild?.textContent === text) return;
+  const shown = leader?.wallet ?? "none";
+  if (element.dataset.leader === shown) return;
+  element.dataset.leader = shown;
   const to =
     leader === null
       ? []
@@ -92,7 +100,7 @@ function showWay(element, leader) {
           h(
             "a",
             { href: linkOf(`${leader.endpoint}/#drills`) },
-            `its console at ${placeOf(leader.endpoint)}`,
+            `the console of ${memberName(leader.wallet)} at ${placeOf(leader.endpoint)}`,
           ),
         ];
   element.replaceChildren(text, ...to);

@@ -37,18 +37,6 @@ export const ago = (ms) => (ms < 1_000 ? "now" : `${duration(ms)} ago`);
 /** The time of a round trip: "0.4 ms", "120 ms". */
 export const latency = (ms) => `${ms < 10 ? ms.toFixed(1) : count(ms)} ms`;
 
-export const slotName = (slot) => `Slot ${slot}`;
-
-/** @param member its wallet, shown if it is no longer on the contract */
-export const memberName = ({ slot, member }) => (slot === null ? shortOf(member) : slotName(slot));
-
-/** "slot 1", "slots 1 and 2", "slots 0, 1 and 2". */
-export function slotList(given) {
-  const slots = [...given].sort((a, b) => a - b);
-  if (slots.length < 2) return `slot ${slots.join("")}`;
-  return `slots ${slots.slice(0, -1).join(", ")} and ${slots.at(-1)}`;
-}
-
 /** Members write their endpoints themselves: null if it is not a web address. */
 export const linkOf = (endpoint) => (/^https?:/.test(endpoint) ? endpoint : null);
 

@@ -41,7 +41,7 @@ function howToBegin() {
 }
 
 function figures() {
-  const names = ["Open votes", "Staked", "Rewards of stakes"];
+  const names = ["Open votes", "Staked", "Staking rewards"];
   const [open, staked, rewards] = names.map((name) => tile(name));
   const tiles = [open, staked, rewards].map((one) => one.element);
   return {
@@ -64,7 +64,7 @@ function figures() {
 function parameterTable() {
   const columns = { Parameter: ([name]) => name, Value: ([, value]) => count(value) };
   const table = liveTable({ title: "Parameters", columns, keyOf: ([name]) => name });
-  const title = h("h2", { id: "parameters" }, "What the members follow");
+  const title = h("h2", { id: "parameters" }, "Parameters in force");
   return {
     element: h("section", { "aria-labelledby": "parameters" }, title, table.element),
     update: ({ parameters }) => table.show(Object.entries(parameters)),

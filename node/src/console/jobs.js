@@ -88,15 +88,15 @@ const facts = {
   State: ({ status, attempt }) => (attempt > 1 ? `${status}, attempt ${attempt}` : status),
   "Waits for": ({ after = [], notBefore }) =>
     [...after, ...(notBefore ? [timeOf(1_000 * notBefore)] : [])].join(", ") || "–",
-  "Asked for by": ({ creator }) => creator,
-  Runs: ({ image, module }) => image ?? module ?? "its description is not here yet",
-  Takes: ({ requirements: needs }) =>
+  Creator: ({ creator }) => creator,
+  "Image or module": ({ image, module }) => image ?? module ?? "its description is not here yet",
+  Requirements: ({ requirements: needs }) =>
     needs === null ? "–" : `${cores(needs.cpu)}, ${count(needs.memoryMb)} MiB`,
-  Agree: ({ replication, submittedBy, status }) =>
+  "Matching results": ({ replication, submittedBy, status }) =>
     replication === 1
       ? "–"
       : `${submittedBy.length} answered; ${replication} have to come to the same${status === "open" ? ", and another one is awaited" : ""}`,
-  "To be done by": ({ deadline }) => timeOf(1_000 * deadline),
+  Deadline: ({ deadline }) => timeOf(1_000 * deadline),
   Reward: columns.Reward,
   Settled: ({ chain }) => (chain === null ? "–" : (chain.closedIn ?? "not by the contract yet")),
   Quality: ({ quality }) => (quality === null ? "–" : `${quality} of 100`),
@@ -129,9 +129,9 @@ function story({ event, from, error, by, reason }) {
 }
 
 const past = {
-  When: ({ atMs }) => timeOf(atMs),
-  What: story,
-  Then: ({ to }) => ({ text: to, tone: to === "running" ? undefined : tones[to] }),
+  Time: ({ atMs }) => timeOf(atMs),
+  Event: story,
+  "New state": ({ to }) => ({ text: to, tone: to === "running" ? undefined : tones[to] }),
   Worker: ({ worker }) => workerLink(worker),
 };
 
@@ -148,7 +148,7 @@ export function jobView() {
       update: () => undefined,
     }),
   );
-  const history = liveTable({ title: "What happened to it", columns: past, keyOf: (_, at) => at });
+  const history = liveTable({ title: "History", columns: past, keyOf: (_, at) => at });
   const output = outputView();
   const left = h("div", {}, about.element, files, output.element);
   const columnsOf = h("div", { class: "columns two" }, left, h("div", {}, history.element));
@@ -177,7 +177,7 @@ export function jobView() {
 /** Fetched while the user has it open: the log as it grows, and at the end the result's text. */
 function outputView() {
   const text = h("pre");
-  const element = h("details", { toggle: fetchText }, h("summary", {}, "What it said"), text);
+  const element = h("details", { toggle: fetchText }, h("summary", {}, "Output"), text);
   let id = null;
   let hasResult = false;
 

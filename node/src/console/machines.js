@@ -1,17 +1,18 @@
 /** Members: what they run, and how much more they have room for. */
 import { h } from "./dom.js";
-import { cores, count, memberName } from "./format.js";
+import { cores, count } from "./format.js";
+import { memberName } from "./names.js";
 import { liveTable } from "./table.js";
 
 const columns = {
-  Member: memberName,
-  Runs: ({ lost, runs }) => (lost ? "–" : runs || "nothing"),
-  "Has left": ({ lost, sealed, capacity, used }) => {
-    if (sealed) return "known to members alone";
+  Member: ({ member }) => memberName(member),
+  Deployments: ({ lost, runs }) => (lost ? "–" : runs || "nothing"),
+  "Free capacity": ({ lost, sealed, capacity, used }) => {
+    if (sealed) return "visible only to members";
     return lost || capacity === null ? "–" : leftOf(capacity, used);
   },
   State: ({ lost, reason }) => {
-    if (lost) return { text: "out of touch", tone: "bad" };
+    if (lost) return { text: "unreachable", tone: "bad" };
     return reason === null ? { text: "ready", tone: "good" } : { text: reason, tone: "warn" };
   },
 };

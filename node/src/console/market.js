@@ -18,7 +18,9 @@ export function market() {
   const top = figures();
   const opened = [jobView(), workerView()];
   const jobs = jobList({ onChoice: () => page.open() });
-  const parts = [top, ...opened, jobs, placement(), scheduleList(), workerList(), settlement()];
+  let isSimulated = false;
+  const workers = workerList(() => isSimulated);
+  const parts = [top, ...opened, jobs, placement(), scheduleList(), workers, settlement()];
 
   async function ask() {
     const overview = await read("jobs/stats/overview");
@@ -35,6 +37,10 @@ export function market() {
   });
   return {
     ...page,
+    update({ status }) {
+      isSimulated = status.attestationRoot === "other";
+      page.update();
+    },
     async open(name) {
       for (const view of opened) view.choose(name);
       await page.open();
@@ -81,7 +87,7 @@ export function promptness(promises, { usedShare }) {
 const percent = (share) => `${Math.round(100 * share)} %`;
 
 function figures() {
-  const names = ["Not ended", "Begun in time", "Confirmed", "In escrow"];
+  const names = ["Unfinished", "Started on time", "Confirmed", "In escrow"];
   const [underWay, begun, confirmed, escrowed] = names.map((name) => tile(name));
   const tiles = [underWay, begun, confirmed, escrowed].map((one) => one.element);
   const element = h("dl", { class: "tiles" }, ...tiles);
@@ -96,7 +102,7 @@ function figures() {
       const states = Object.entries({ ...others, open, postponed }).filter(([, many]) => many > 0);
       const listed = states.map(([state, many]) => `${count(many)} ${state}`).join(", ");
       const since = queue.oldestMs === null ? "" : `; the oldest waits ${duration(queue.oldestMs)}`;
-      underWay.show(count(jobs - ended), (listed || "none waits, none is worked at") + since);
+      underWay.show(count(jobs - ended), (listed || "no job is waiting or running") + since);
       begun.show(...promptness(promises, capacity));
       const after = tookMs === null ? "" : `, after ${duration(tookMs)} on average`;
       const ofEnded = `of ${counted(ended, "job")} that ended${after}`;

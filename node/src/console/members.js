@@ -1,15 +1,19 @@
 /** The table of members: each one's role, its own report, its entry on the contract, and its attestation. */
-import { h, keepList, setAttribute, setText } from "./dom.js";
-import { isHeard, isInTouch, verdictsOn } from "./facts.js";
-import { ago, count, linkOf, placeOf, slotList, slotName } from "./format.js";
+import { attestationOf } from "./attestation.js";
+import { h, keepList, setAttribute, setText, shortHash } from "./dom.js";
+import { entriesBehind, isHeard, isInTouch } from "./facts.js";
+import { ago, count, linkOf, placeOf } from "./format.js";
+import { memberName } from "./names.js";
 
 const columns = [
   "Member",
+  "Token",
+  "Wallet",
   "Role",
-  "By the contract",
-  "Says itself",
-  "Heard",
-  "Behind",
+  "On the contract",
+  "Reported leader",
+  "Last heard",
+  "Entries behind",
   "Attestation",
 ];
 
@@ -32,7 +36,7 @@ export function membersTable(reports) {
           member,
           contract,
           own: reports.get(member.wallet),
-          verdicts: verdictsOn(member.wallet, report, reports),
+          verdict: attestationOf(member.wallet, report, reports),
           wallet: member.wallet,
         })),
       );
@@ -41,24 +45,24 @@ export function membersTable(reports) {
   };
 }
 
-function memberRow({ member: { slot } }) {
+function memberRow({ member: { wallet } }) {
   // ARIA roles are set explicitly: in a narrow window rows become cards, and some browsers then forget them.
   const cells = columns.slice(1).map((name) => h("td", { role: "cell", "data-name": name }));
-  const [role, contract, own, lastHeardCell, lag, attestation] = cells;
+  const [token, walletCell, role, contract, own, lastHeardCell, lag, attestation] = cells;
   const link = h("a", { rel: "noreferrer" });
-  const name = h(
-    "th",
-    { scope: "row", role: "rowheader" },
-    h("strong", {}, slotName(slot)),
-    " ",
-    link,
-  );
+  const name = h("strong");
+  const head = h("th", { scope: "row", role: "rowheader" }, name, " ", link);
+  const slot = h("p", { class: "quiet" });
+  walletCell.append(shortHash(wallet, "", slot));
   const badge = h("span", { class: "badge" });
   role.append(badge);
   const proof = attestationCell(attestation);
   return {
-    element: h("tr", { role: "row" }, name, ...cells),
-    update({ member, contract: listed, own: report, verdicts }) {
+    element: h("tr", { role: "row" }, head, ...cells),
+    update({ member, contract: listed, own: report, verdict }) {
+      setText(name, member.name);
+      setText(token, `#${member.tokenId}`);
+      setText(slot, member.role === "pending" ? "" : `Slot ${member.slot} on the contract`);
       setAttribute(link, "href", linkOf(member.endpoint));
       setText(link, placeOf(member.endpoint));
       const [text, tone] = roleOf(member);
@@ -67,8 +71,8 @@ function memberRow({ member: { slot } }) {
       setText(contract, standing(member, listed));
       setText(own, ownView(report));
       setText(lastHeardCell, heardOf(member));
-      setText(lag, member.lagEntries === null ? "–" : count(member.lagEntries));
-      proof(verdicts);
+      setText(lag, member.lagEntries === null ? "–" : count(entriesBehind(member)));
+      proof(verdict);
     },
   };
 }
@@ -77,7 +81,7 @@ function roleOf(member) {
   const { role } = member;
   if (isInTouch(member)) return [role, role === "leader" ? "lead" : "good"];
   if (role === "pending") return ["waiting", "warn"];
-  return isHeard(member) && role !== null ? [role, "warn"] : ["out of touch", "bad"];
+  return isHeard(member) && role !== null ? [role, "warn"] : ["unreachable", "bad"];
 }
 
 function standing({ slot, role }, state) {
@@ -89,10 +93,9 @@ function standing({ slot, role }, state) {
 
 function ownView(own) {
   if (own === undefined) return "…";
-  if (own === null) return "no answer";
+  if (own === null) return "no response";
   const { leader, term } = own.status;
-  if (!own.health.ok) return "not in touch";
-  return leader === null ? "no leader" : `slot ${leader.slot} leads, term ${term}`;
+  return leader === null || !own.health.ok ? "none" : `${memberName(leader.wallet)}, term ${term}`;
 }
 
 function heardOf({ attestation, lastHeardMs }) {
@@ -107,8 +110,7 @@ function attestationCell(cell) {
   const why = h("p");
   cell.append(h("details", {}, h("summary", {}, badge), why, list));
   let shown = "";
-  return (verdicts) => {
-    const { tone, text, reason, attested } = sumUp(verdicts);
+  return ({ tone, text, reason, attested }) => {
     setAttribute(badge, "data-tone", tone);
     setText(badge, text);
     setText(why, reason);
@@ -118,28 +120,6 @@ function attestationCell(cell) {
     list.replaceChildren(
       ...rows.flatMap(([name, value]) => [h("dt", {}, name), h("dd", {}, value)]),
     );
-  };
-}
-
-/** One refusal outweighs all others: the leader removes whom it refuses. */
-function sumUp(verdicts) {
-  const withVerdict = (kind) => verdicts.filter(({ attestation }) => attestation === kind);
-  const by = (some) => slotList(some.map(({ by: slot }) => slot));
-  const [refused, verified] = [withVerdict("refused"), withVerdict("verified")];
-  if (refused.length > 0) {
-    const reason = refused[0].attested.reason;
-    return { tone: "bad", text: `refused by ${by(refused)}`, reason, attested: null };
-  }
-  if (verified.length > 0) {
-    const [{ attested }] = verified;
-    const reason = `Its quote holds for ${by(verified)}, checked ${ago(attested.agoMs)}.`;
-    return { tone: "good", text: `verified, ${attested.tcbStatus}`, reason, attested };
-  }
-  return {
-    tone: null,
-    text: "not judged",
-    reason: "Nobody here has judged a proof of it.",
-    attested: null,
   };
 }
 

@@ -1,12 +1,12 @@
 /** Draws the members' connections and latencies as a ring and as a table. */
 import { h, keepList, panel, setAttribute, setText } from "./dom.js";
 import { channelsBy } from "./facts.js";
-import { ago, latency, slotName } from "./format.js";
+import { ago, latency } from "./format.js";
 
 export function mesh() {
   const parts = [ring(), matrix()];
   const element = panel(
-    "Between the members",
+    "Connections between members",
     h("div", { class: "mesh" }, ...parts.map((part) => part.element)),
   );
   return {
@@ -40,7 +40,7 @@ function ring() {
         return { member, key: member.wallet, x, y };
       });
       const bottom = Math.max(...placed.map(({ y }) => y));
-      setAttribute(element, "viewBox", `-120 -120 240 ${bottom + 140}`);
+      setAttribute(element, "viewBox", `-140 -132 280 ${bottom + 164}`);
       const pairs = placed.flatMap((a, at) =>
         placed.slice(at + 1).map((b) => ({ a, b, key: a.key + b.key, ...between(a, b, channel) })),
       );
@@ -92,16 +92,20 @@ function label() {
   };
 }
 
-function seat({ member: { slot } }) {
-  const circle = h("circle", { r: 13 });
-  const name = h("text", {}, String(slot));
+/** Longer names would leave the drawing. */
+const nameLengthMax = 10;
+
+function seat() {
+  const circle = h("circle", { r: 7 });
+  const text = h("text");
   return {
-    element: h("g", {}, circle, name),
-    update({ x, y }) {
+    element: h("g", {}, circle, text),
+    update({ member: { name }, x, y }) {
       setAttribute(circle, "cx", x);
       setAttribute(circle, "cy", y);
-      setAttribute(name, "x", x);
-      setAttribute(name, "y", y);
+      setAttribute(text, "x", x);
+      setAttribute(text, "y", y < 0 ? y - 18 : y + 18);
+      setText(text, name.length > nameLengthMax ? `${name.slice(0, nameLengthMax - 1)}…` : name);
     },
   };
 }
@@ -124,10 +128,10 @@ function matrix() {
     // Where many members make it wider than the window, the arrow keys move it.
     element: h("div", { class: "wide", role: "region", "aria-label": title, tabindex: 0 }, table),
     show(members, channel) {
-      showHeads(["From", ...members.map(({ slot }) => `to ${slot}`)]);
+      showHeads(["From", ...members.map(({ name }) => `to ${name}`)]);
       showRows(
         members.map((from) => [
-          { name: slotName(from.slot) },
+          { name: from.name },
           ...members.map((to) => (from === to ? { text: "–" } : wordsFor(channel(from, to)))),
         ]),
       );
@@ -136,7 +140,7 @@ function matrix() {
 }
 
 function wordsFor(channel) {
-  if (channel === undefined) return { text: "no answer" };
+  if (channel === undefined) return { text: "no response" };
   const { connected, roundTripMs, lastHeardMs } = channel;
   if (connected) return { text: roundTripMs === null ? "…" : latency(roundTripMs) };
   const note = lastHeardMs === null ? "never heard" : ago(lastHeardMs);

@@ -1,9 +1,10 @@
 /** The first view: is there a leader, how much more may fail, and what each member says and proves. */
 
 import { chainPanel } from "./chain.js";
-import { h, keepList, pairs, panel, setAttribute, setText, tile } from "./dom.js";
-import { changesOfLeader, concerns, headline, isInTouch, seated, slowest, spare } from "./facts.js";
-import { count, counted, duration, placeOf, slotName, timeOf } from "./format.js";
+import { h, keepList, pairs, panel, setAttribute, setText, shortHash, tile } from "./dom.js";
+import { changesOfLeader, concerns, isInTouch, seated, slowest, spare } from "./facts.js";
+import { count, counted, duration, placeOf, timeOf } from "./format.js";
+import { headline } from "./headline.js";
 import { membersTable } from "./members.js";
 import { mesh } from "./mesh.js";
 import { sparkline } from "./sparkline.js";
@@ -23,7 +24,8 @@ export function overview(reports) {
     update(report) {
       for (const part of [...parts, ...lower]) part.update(report, reports);
     },
-    silent: () => top.tell({ tone: "bad", text: "No member answers", more: "this was seen last" }),
+    silent: () =>
+      top.tell({ tone: "bad", text: "No member answers", more: "showing the last known state" }),
   };
 }
 
@@ -71,20 +73,16 @@ function tiles() {
     },
   );
   const [writes, lag] = [sparkline(), sparkline()];
-  const ofFailures = tile("May still fail", seats);
-  const ofWrites = tile("Writes a second", h("dd", { class: "chart" }, writes.element));
-  const ofLag = tile("Furthest behind", h("dd", { class: "chart" }, lag.element));
+  const ofMembers = tile("Members up", seats);
+  const ofWrites = tile("Writes per second", h("dd", { class: "chart" }, writes.element));
+  const ofLag = tile("Replication lag", h("dd", { class: "chart" }, lag.element));
   let lastMs = 0;
   return {
-    element: h(
-      "dl",
-      { class: "tiles" },
-      ...[ofFailures, ofWrites, ofLag].map((one) => one.element),
-    ),
+    element: h("dl", { class: "tiles" }, ...[ofMembers, ofWrites, ofLag].map((one) => one.element)),
     update(report) {
       const members = seated(report);
       showSeats(members);
-      ofFailures.show(...failuresLeft(report));
+      ofMembers.show(...membersUp(report));
       const { writesPerSecond: rate, status, timeMs } = report;
       ofWrites.show(rate === null ? "–" : count(rate), committedIn(status));
       const last = slowest(report);
@@ -99,42 +97,44 @@ function tiles() {
 }
 
 const committedIn = ({ commitIndex }) =>
-  commitIndex === null ? "not known yet" : `${counted(commitIndex, "entry", "entries")} in all`;
+  commitIndex === null
+    ? "not known yet"
+    : `${counted(commitIndex, "log entry", "log entries")} committed`;
 
 function lagOf(last, { commitIndex }) {
   if (commitIndex === null) return ["–", "not known yet"];
-  if (last === null) return ["Nobody", "all hold what is committed"];
-  return [slotName(last.slot), `lacks ${counted(last.lagEntries, "entry", "entries")}`];
+  if (last === null) return ["None", "no member is known to be behind"];
+  return [counted(last.lagEntries, "entry", "entries"), `${last.name} is furthest behind`];
 }
 
-function failuresLeft(report) {
+function membersUp(report) {
   const left = spare(report);
   if (left === null) return ["–", "the contract has not been read yet"];
   const { members, quorum } = report.status;
-  const needed = `${quorum} of ${members} have to be in touch`;
-  if (left < 0) return ["None", `${counted(-left, "member")} missing: ${needed}`];
-  return [left === 0 ? "None" : counted(left, "member"), needed];
+  const up = `${quorum + left} of ${members}`;
+  if (left < 0) return [up, `writes need ${quorum}: ${counted(-left, "member")} missing`];
+  return [up, `writes need ${quorum}: ${left === 0 ? "no member" : left} to spare`];
 }
 
 function changes() {
   const list = h("ol", { class: "changes" });
   const show = keepList(
     list,
-    ({ mandate, leader, how }) => `${mandate} ${leader} ${how}`,
-    ({ leader, how, timeMs, block, mandate }) => ({
+    ({ mandate, leaderName, how, transaction }) => `${mandate} ${leaderName} ${how} ${transaction}`,
+    ({ leaderName, how, timeMs, block, mandate, transaction }) => ({
       element: h(
         "li",
         {},
         timeMs === null
           ? h("span", { class: "when" }, `block ${block}`)
           : h("time", { class: "when", datetime: new Date(timeMs).toISOString() }, timeOf(timeMs)),
-        h("span", {}, h("strong", {}, slotName(leader)), ` ${how}`),
-        h("span", { class: "mandate" }, `mandate ${mandate}`),
+        h("span", {}, h("strong", {}, leaderName), ` ${how}`),
+        h("div", { class: "mandate" }, recordOnChain({ block, mandate, transaction })),
       ),
       update: () => undefined,
     }),
   );
-  const none = h("p", { class: "quiet" }, "None in the last blocks.");
+  const none = h("p", { class: "quiet" }, "None in recent blocks.");
   return {
     element: panel("Changes of leader", list, none),
     update(report) {
@@ -145,14 +145,22 @@ function changes() {
   };
 }
 
+function recordOnChain({ block, mandate, transaction }) {
+  const place = `Block ${count(block)}, mandate ${mandate}`;
+  // Members of earlier releases do not report the transaction.
+  if (transaction === undefined) return place;
+  return shortHash(transaction, "transaction ", h("p", {}, place));
+}
+
 function nodePanel() {
   const rows = pairs([
+    "Name",
     "Address",
-    "Up for",
+    "Uptime",
     "Version",
-    "Event loop late by",
-    "Writes under way",
-    "Reads under way",
+    "Event loop delay",
+    "Writes in progress",
+    "Reads in progress",
   ]);
   return {
     element: panel("This node", rows.element),
@@ -160,6 +168,7 @@ function nodePanel() {
       const room = (resource) =>
         resource === undefined ? "–" : `${count(resource.underWay)} of ${count(resource.allowed)}`;
       rows.show([
+        status.node.name ?? "not known yet",
         placeOf(status.node.endpoint) || "not known yet",
         duration(status.uptimeMs),
         status.node.version,

@@ -23,7 +23,7 @@ const steps = [
   { text: "Vote against", call: "vote", fields: { side: "against" }, isTime: isOpen },
   { text: "Abstain", call: "vote", fields: { side: "abstain" }, isTime: isOpen },
   { text: "Queue it", call: "queue", isTime: ({ phase }) => phase === "succeeded" },
-  { text: "Have it done", call: "execute", isTime: isDue },
+  { text: "Execute", call: "execute", isTime: isDue },
 ];
 /** The governor answers to a vote how much it weighs. */
 const weightless = (answer) =>
@@ -90,12 +90,12 @@ function stateOf({ phase, startsAt, endsAt, readyAt, votes, quorum }, now, refus
       ? "It was not carried: those for it and those who abstained were fewer than the quorum."
       : "It was not carried: no more were for it than against it.";
   }
-  if (phase === "expired") return "It was carried, and nobody had it done in time.";
+  if (phase === "expired") return "It was carried, and nobody executed it in time.";
   if (phase !== "queued") return "";
-  if (now < readyAt) return `It was carried. Anyone can have it done in ${until(readyAt)}.`;
+  if (now < readyAt) return `It was carried. Anyone can execute it in ${until(readyAt)}.`;
   return refusal === null
-    ? "It was carried, and anyone can have it done."
-    : `It was carried, but the contract refuses to have it done: ${refusal}.`;
+    ? "It was carried, and anyone can execute it."
+    : `It was carried, but the contract refuses to execute it: ${refusal}.`;
 }
 
 /** Whether the contract would execute it, as the browser's wallet sees it. */

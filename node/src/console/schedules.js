@@ -6,8 +6,8 @@ import { liveTable } from "./table.js";
 
 const columns = {
   Name: ({ name }) => name,
-  When: ({ when, timeZone }) => `${when} (${timeZone})`,
-  Next: ({ nextMs }) => (nextMs === null ? "–" : timeOf(nextMs)),
+  Schedule: ({ when, timeZone }) => `${when} (${timeZone})`,
+  "Next run": ({ nextMs }) => (nextMs === null ? "–" : timeOf(nextMs)),
   "Last job": ({ lastJob }) =>
     lastJob === null ? "–" : { text: lastJob, href: `#jobs/${lastJob}` },
   Runs: ({ runs }) => count(runs),

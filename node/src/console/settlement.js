@@ -55,5 +55,5 @@ function addressIn({ address, status, message }) {
     return `Which contract pays is not shown: ${message}`;
   return address === undefined
     ? "No contract is followed under the name jobbook: jobs here are done without money."
-    : `The contract ${address} pays by proof, whoever brings it, as by dstack-cluster job settle.`;
+    : `The contract ${address} pays when anyone submits the proof: run dstack-cluster job settle.`;
 }

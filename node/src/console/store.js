@@ -34,7 +34,7 @@ export function store() {
 
 function keyList() {
   const search = field({ label: "Prefix", hint: "All keys", action: "Browse", submit: begin });
-  const other = field({ label: "Key", hint: "Also a new one", action: "Open", submit: openKey });
+  const other = field({ label: "Key", hint: "New or existing", action: "Open", submit: openKey });
   const total = h("p", { class: "quiet", role: "status" });
   const body = h("tbody");
   const back = h("button", { type: "button", click: () => turn(-1) }, "Back");

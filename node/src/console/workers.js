@@ -6,15 +6,23 @@ import { liveTable } from "./table.js";
 
 const columns = {
   Worker: ({ address }) => ({ text: shortOf(address), href: `#jobs/${address}` }),
-  Presence: ({ active, lastSeenMs }) =>
+  Status: ({ active, lastSeenMs }) =>
     active ? { text: "present", tone: "good" } : `left ${ago(Date.now() - lastSeenMs)}`,
-  "Vouched for": ({ kind, verified }) =>
-    kind === "member" ? "a member" : verified ? "verified" : "by nobody",
-  "Can do": ({ capabilities }) => abilities(capabilities),
+  "Verified by": verifierOf,
+  Capabilities: ({ capabilities }) => abilities(capabilities),
   Reputation: ({ reputation }) => count(reputation),
-  Done: ({ jobsCompleted, jobsFailed }) => `${count(jobsCompleted)}, ${count(jobsFailed)} failed`,
+  "Jobs completed": ({ jobsCompleted, jobsFailed }) =>
+    `${count(jobsCompleted)}, ${count(jobsFailed)} failed`,
   Earned: ({ totalEarnings }) => amounts(totalEarnings),
 };
+
+/** Members and workloads are verified by their quotes. */
+export function verifierOf({ kind, verified, verifiedBy, isSimulated }) {
+  if (kind !== "member" && !verified) return "nobody";
+  if (kind !== "member" && verifiedBy === "operator") return "an operator";
+  const role = kind === "member" ? " (member)" : "";
+  return isSimulated ? { text: `simulated quote${role}`, tone: "warn" } : `quote${role}`;
+}
 
 function abilities({ cpu, memoryMb, gpuModel, docker, wasm }) {
   const runs = [docker && "containers", wasm && "wasm"].filter(Boolean).join(" and ");
@@ -22,7 +30,8 @@ function abilities({ cpu, memoryMb, gpuModel, docker, wasm }) {
   return `${runs || "nothing"}: ${machine.join(", ")}`;
 }
 
-export function workerList() {
+/** @param isSimulated tells whether the cluster accepts simulated quotes */
+export function workerList(isSimulated) {
   const table = liveTable({ title: "Workers", columns, keyOf: ({ address }) => address });
   const element = h("section", { "aria-labelledby": "workers" });
   element.append(h("h2", { id: "workers" }, "Workers"), table.element);
@@ -31,7 +40,7 @@ export function workerList() {
     async load() {
       const workers = await read("workers?consistency=local");
       element.hidden = workers.length === 0;
-      table.show(workers);
+      table.show(workers.map((worker) => ({ ...worker, isSimulated: isSimulated() })));
     },
   };
 }
@@ -45,8 +54,8 @@ const reasons = {
 };
 
 const past = {
-  When: ({ atMs }) => timeOf(atMs),
-  Why: ({ reason, quality }) =>
+  Time: ({ atMs }) => timeOf(atMs),
+  Reason: ({ reason, quality }) =>
     (reasons[reason] ?? reason) + (quality === null ? "" : `, quality ${quality}`),
   Job: ({ job }) => (job === null ? "–" : { text: job, href: `#jobs/${job}` }),
   Change: ({ delta }) => (delta > 0 ? `+${delta}` : String(delta)),

@@ -51,6 +51,8 @@ export type NodeState = {
   waitingFor: string | null;
   /** Why the others would not accept this boot; null if they would, as far as it knows. */
   attestation: string | null;
+  /** Whose root certificate quotes are checked against. */
+  attestationRoot: "intel" | "other" | null;
   stopping: boolean;
 };
 
@@ -81,6 +83,7 @@ export function newNodeState(
     elections: null,
     waitingFor: "the guest agent",
     attestation: null,
+    attestationRoot: null,
     stopping: false,
   };
 }

@@ -76,6 +76,8 @@ export type NodeStatus = {
     /** Why the last read failed, if it did. */
     readonly problem?: string;
   };
+  /** The root certificate that this node checks quotes against. Under any other than Intel's they are simulated. */
+  readonly attestationRoot: "intel" | "other" | null;
   readonly uptimeMs: number;
   /** The parts outside the node that do not answer, if there are any. */
   readonly away?: readonly Outage[];

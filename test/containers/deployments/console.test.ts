@@ -83,24 +83,22 @@ test("what is asked for runs on all members, and where one is lost another takes
   await rowsOf(shop).getByText("lost", { exact: true }).waitFor();
   await section(shop).getByText("3 of 3 healthy").waitFor();
   await expect.poll(() => rowsOf(shop).getByText("healthy").count(), patience).toBe(3);
-  await page.getByRole("table", { name: "Machines" }).getByText("out of touch").waitFor();
+  await page.getByRole("table", { name: "Machines" }).getByText("unreachable").waitFor();
   if (picture !== undefined) await page.screenshot({ path: picture, fullPage: true });
   await members.cluster.restart(2);
   await expect.poll(() => rowsOf(shop).count(), patience).toBe(3);
 });
 
 test("it says by which strategy each replica's member was chosen", async () => {
-  await section(shop).getByText("Why they run there").click();
-  const reasons = section(shop).getByText(/ at slot \d: pareto: /i);
+  await section(shop).getByText("Reasons for the placement").click();
+  const reasons = section(shop).getByText(/ at node\d: pareto: /i);
   await expect.poll(() => reasons.count(), patience).toBe(3);
 });
 
 test("members have the name here that they have elsewhere", async () => {
   for (const name of [`Replicas of ${shop}`, "Machines"]) {
     const heads = page.getByRole("table", { name }).getByRole("rowheader");
-    expect(await heads.allTextContents()).toEqual(
-      Array(3).fill(expect.stringMatching(/^Slot \d$/)),
-    );
+    expect(await heads.allTextContents()).toEqual(Array(3).fill(expect.stringMatching(/^node\d$/)));
   }
 });
 
@@ -150,7 +148,7 @@ test("one that fails says why, and what it printed", async () => {
   await rowsOf(failing).getByText("it ended with 3: no database").waitFor();
   await rowsOf(failing).getByText("exited, exit code 3").waitFor();
   expect(await section(failing).getByRole("button", { name: "Roll back" }).isVisible()).toBe(false);
-  await section(failing).getByText("What they printed last").click();
+  await section(failing).getByText("Recent logs").click();
   await section(failing).getByRole("region").getByText("no database").waitFor();
 });
 

@@ -51,6 +51,7 @@ export const status: NodeStatus = {
     ageMs: 40,
     disagreeing: [],
   },
+  attestationRoot: "intel",
   uptimeMs: 5_000,
 };
 

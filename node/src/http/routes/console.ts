@@ -13,6 +13,7 @@ import { RequestError } from "../message/problem.ts";
 /** Listed one by one: a release contains the listed files, and no others are ever served. */
 const files = {
   "app.js": new URL("../../console/app.js", import.meta.url),
+  "attestation.js": new URL("../../console/attestation.js", import.meta.url),
   "benchmark.js": new URL("../../console/benchmark.js", import.meta.url),
   "chain.js": new URL("../../console/chain.js", import.meta.url),
   "deploy.js": new URL("../../console/deploy.js", import.meta.url),
@@ -25,6 +26,7 @@ const files = {
   "facts.js": new URL("../../console/facts.js", import.meta.url),
   "format.js": new URL("../../console/format.js", import.meta.url),
   "governance.js": new URL("../../console/governance.js", import.meta.url),
+  "headline.js": new URL("../../console/headline.js", import.meta.url),
   "history.js": new URL("../../console/history.js", import.meta.url),
   "index.html": new URL("../../console/index.html", import.meta.url),
   "jobs.js": new URL("../../console/jobs.js", import.meta.url),
@@ -34,6 +36,7 @@ const files = {
   "market.js": new URL("../../console/market.js", import.meta.url),
   "members.js": new URL("../../console/members.js", import.meta.url),
   "mesh.js": new URL("../../console/mesh.js", import.meta.url),
+  "names.js": new URL("../../console/names.js", import.meta.url),
   "overview.js": new URL("../../console/overview.js", import.meta.url),
   "page.js": new URL("../../console/page.js", import.meta.url),
   "parts.css": new URL("../../console/parts.css", import.meta.url),

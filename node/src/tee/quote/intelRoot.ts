@@ -1,3 +1,6 @@
+import { X509Certificate } from "node:crypto";
+import type { Certificate } from "./certificates.ts";
+
 /**
  * The root of all certificates of Intel's platforms: "Intel SGX Root CA".
  *
@@ -23,3 +26,8 @@ KoZIzj0EAwIDSQAwRgIhAOW/5QkR+S9CiSDcNoowLuPRLsWGf/Yi7GSX94BgwTwg
 AiEA4J0lrHoMs+Xo5o/sX6O9QWxHRAvZUGOdRQ7cvqRXaqI=
 -----END CERTIFICATE-----
 `;
+
+/** Compares the whole certificate, because any root can carry Intel's name. */
+export function isIntelRoot({ x509 }: Certificate): boolean {
+  return x509.raw.equals(new X509Certificate(intelRoot).raw);
+}

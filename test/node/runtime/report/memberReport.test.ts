@@ -96,6 +96,7 @@ function stationWith(known: NodeState["verdicts"]): NodeState {
     chainProblem: null,
     waitingFor: null,
     attestation: null,
+    attestationRoot: "intel",
     stopping: false,
     here: null,
     streams: null,

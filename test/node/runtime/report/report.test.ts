@@ -94,6 +94,7 @@ function stationWith(
     chainProblem: null,
     waitingFor: null,
     attestation: null,
+    attestationRoot: "intel",
     stopping: false,
   };
 }

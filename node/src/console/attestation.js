@@ -1,0 +1,55 @@
+/** Sums up how the members judge one member's quote. Only a quote under Intel's root counts as verified. */
+import { ago } from "./format.js";
+import { memberName, nameList } from "./names.js";
+
+export const simulatedNote =
+  "Quotes are checked against a root certificate that is not Intel's, so they prove nothing about the hardware.";
+
+/**
+ * @param reports each member's own report (views.js)
+ * @returns `attested` has the quote's measurements, or is null
+ */
+export function attestationOf(wallet, report, reports) {
+  const verdicts = verdictsOn(wallet, report, reports);
+  const withVerdict = (kind) => verdicts.filter(({ attestation }) => attestation === kind);
+  const by = (some) => nameList(some.map((verdict) => verdict.by));
+  const [refused, verified] = [withVerdict("refused"), withVerdict("verified")];
+  // One refusal outweighs all other verdicts, because the leader removes a member that it refuses.
+  if (refused.length > 0) {
+    const { reason } = refused[0].attested;
+    return { tone: "bad", text: `refused by ${by(refused)}`, reason, attested: null };
+  }
+  const isSimulated = [report.status, ...verified].some((one) => one.attestationRoot === "other");
+  if (verified.length === 0) {
+    const text = isSimulated ? "simulated, not checked" : "not checked";
+    const reason = "No member that this page can reach has checked its quote.";
+    return { tone: isSimulated ? "warn" : null, text, reason, attested: null };
+  }
+  const [{ attested }] = verified;
+  const accepted = `Accepted by ${by(verified)}, checked ${ago(attested.agoMs)}.`;
+  if (isSimulated) {
+    return { tone: "warn", text: "simulated", reason: `${simulatedNote} ${accepted}`, attested };
+  }
+  if (verified.some(({ attestationRoot }) => attestationRoot === "intel")) {
+    return { tone: "good", text: `verified, ${attested.tcbStatus}`, reason: accepted, attested };
+  }
+  const reason = `${accepted} Their release does not report which root certificate it trusts.`;
+  return { tone: null, text: "accepted, root unknown", reason, attested };
+}
+
+/** The other members' verdicts on the member with this wallet, this node's first. */
+function verdictsOn(wallet, report, reports) {
+  const others = [...reports.values()].filter(
+    (one) => one !== null && one.status.node.wallet !== report.status.node.wallet,
+  );
+  return [report, ...others].flatMap(({ status, members }) => {
+    const found = (members ?? []).find((member) => member.wallet === wallet);
+    if (found === undefined || found.attestation === "self") return [];
+    return {
+      by: memberName(status.node.wallet),
+      attestationRoot: status.attestationRoot,
+      attestation: found.attestation,
+      attested: found.attested,
+    };
+  });
+}

@@ -1,0 +1,66 @@
+/** The console's headline: whether writes work, and how close they are to stopping. */
+import { isHeard, isInTouch, ledSince, seated, spare } from "./facts.js";
+import { counted, duration } from "./format.js";
+import { memberName } from "./names.js";
+
+/**
+ * @param reports each member's own report (views.js)
+ * @returns `tone` is one of "good", "warn", "bad"; `more` may change from second to second
+ */
+export function headline(report, reports) {
+  const { status, health, members } = report;
+  if (status.leader !== null && health.ok) return withLeader(report);
+  const elsewhere = leaderElsewhere(status, reports);
+  // While members elect another leader they hear each other.
+  if (elsewhere !== null && spare(report) < 0) {
+    const more = `the others follow ${memberName(elsewhere)}`;
+    return { tone: "bad", text: "This node is cut off", more };
+  }
+  if (members === null || status.role === "unregistered" || status.role === "pending") {
+    return { tone: "warn", text: "This node is starting", more: "" };
+  }
+  return withoutLeader(report);
+}
+
+function withLeader(report) {
+  const leads = `${memberName(report.status.leader.wallet)} leads`;
+  const all = seated(report);
+  const missing = all.filter((member) => !isInTouch(member));
+  if (missing.length === 0) {
+    const since = ledSince(report);
+    const more = since === null ? "" : `for ${duration(report.timeMs - since)}`;
+    return { tone: "good", text: leads, more };
+  }
+  const share = `${missing.length} of ${all.length}`;
+  const left = spare(report);
+  // The leader serves, so it reaches members that this node does not.
+  if (left < 0) return { tone: "warn", text: `This node cannot reach ${share}`, more: leads };
+  const state = missing.every(isHeard) ? "recovering" : "down";
+  const risk = left === 0 ? "one more failure stops" : `${left + 1} more failures stop`;
+  return { tone: "warn", text: `${share} ${state}: ${risk} writes`, more: leads };
+}
+
+function withoutLeader(report) {
+  const { quorum, chain } = report.status;
+  const all = seated(report);
+  const heard = all.filter(isHeard).length;
+  if (heard < quorum) {
+    const text = `${all.length - heard} of ${all.length} down: writes have stopped`;
+    return { tone: "bad", text, more: `a quorum is ${counted(quorum, "member")}` };
+  }
+  const more =
+    chain.problem === undefined
+      ? "writes wait until one is elected"
+      : "an election needs the chain, which is unreachable";
+  return { tone: "bad", text: "No leader", more };
+}
+
+/** The wallet of the leader that a quorum of members reports; null if there is none. */
+function leaderElsewhere(status, reports) {
+  const named = [...reports.values()].flatMap((one) =>
+    one?.health.ok ? (one.status.leader?.wallet ?? []) : [],
+  );
+  const [first] = named;
+  const agree = named.length >= (status.quorum ?? Number.POSITIVE_INFINITY);
+  return agree && named.every((wallet) => wallet === first) ? first : null;
+}

@@ -1,0 +1,37 @@
+/**
+ * Members' names. A member is called by the name of its token, such as "node2".
+ *
+ * Names are remembered by wallet: deployments know members only by wallet, a member may have left, and members of
+ * earlier releases report no names.
+ */
+import { shortOf } from "./format.js";
+
+const namesByWallet = new Map();
+const collator = new Intl.Collator("en", { numeric: true });
+const lists = new Intl.ListFormat("en-GB");
+
+/** Remembers the report's names. @returns the report with a name for each member, and the members sorted by name */
+export function withNames(report) {
+  if (report.members === null) return report;
+  for (const { wallet, name } of report.members) {
+    if (name !== undefined) namesByWallet.set(wallet, name);
+  }
+  const members = report.members.map((member) => ({ ...member, name: memberName(member.wallet) }));
+  return { ...report, members: members.sort((a, b) => collator.compare(a.name, b.name)) };
+}
+
+/** Falls back to the start and end of the wallet. */
+export function memberName(wallet) {
+  return namesByWallet.get(wallet) ?? shortOf(wallet);
+}
+
+/** The name of the member that holds this slot of the contract now. */
+export function nameInSlot({ members }, slot) {
+  const member = members?.find((one) => one.slot === slot && one.role !== "pending");
+  return member === undefined ? "a former member" : memberName(member.wallet);
+}
+
+/** "node1", "node1 and node2", "node1, node2 and node3". */
+export function nameList(names) {
+  return lists.format(names.toSorted(collator.compare));
+}

@@ -1,0 +1,114 @@
+/** What the console's overview says about failures, quotes and changes of leader. */
+import { expect, test } from "vitest";
+
+type Line = { readonly tone: string | null; readonly text: string; readonly more?: string };
+type Reports = ReadonlyMap<string, object>;
+
+// A page's modules, for which the compiler has no types.
+const folder = "../../../node/src/console";
+const { headline, attestationOf, changesOfLeader, slowest, withNames, verifierOf } = {
+  ...(await import(`${folder}/headline.js`)),
+  ...(await import(`${folder}/attestation.js`)),
+  ...(await import(`${folder}/facts.js`)),
+  ...(await import(`${folder}/names.js`)),
+  ...(await import(`${folder}/workers.js`)),
+} as {
+  headline(report: object, reports: Reports): Line;
+  attestationOf(wallet: string, report: object, reports: Reports): Line;
+  changesOfLeader(report: object): readonly object[];
+  withNames(report: object): { readonly members: readonly { readonly name: string }[] };
+  slowest(report: object): unknown;
+  verifierOf(worker: object): unknown;
+};
+
+const states = {
+  L: { role: "leader", lastHeardMs: 0 },
+  F: { role: "follower", lastHeardMs: 0 },
+  R: { role: "recovering", lastHeardMs: 0 },
+  x: { role: "follower", lastHeardMs: 9_000 },
+} as const;
+const walletOf = (number: number): string => `0x${String(number).repeat(40)}`;
+
+/** The report of node1. @param letters one key of `states` for each member */
+function reportOf(letters: string, status: object = {}, mandates: readonly object[] = []) {
+  const members = [...letters].map((letter, at) => ({
+    name: `node${at + 1}`,
+    wallet: walletOf(at + 1),
+    slot: letters.length - 1 - at,
+    attestation: at === 0 ? "self" : "verified",
+    attested: { tcbStatus: "UpToDate", agoMs: 0 },
+    ...states[letter as keyof typeof states],
+  }));
+  const leader = members.find(({ role }) => role === "leader") ?? null;
+  const quorum = Math.floor(members.length / 2) + 1;
+  return withNames({
+    status: { node: members[0], role: "follower", leader, quorum, chain: {}, ...status },
+    health: { ok: leader !== null },
+    members: members.toReversed(),
+    mandates,
+  });
+}
+
+test.each([
+  ["L", "good", "node1 leads", ""],
+  ["FLF", "good", "node2 leads", ""],
+  ["FLx", "warn", "1 of 3 down: one more failure stops writes", "node2 leads"],
+  ["FLR", "warn", "1 of 3 recovering: one more failure stops writes", "node2 leads"],
+  ["FLFx", "warn", "1 of 4 down: one more failure stops writes", "node2 leads"],
+  ["FLFFx", "warn", "1 of 5 down: 2 more failures stop writes", "node2 leads"],
+  ["FLFxx", "warn", "2 of 5 down: one more failure stops writes", "node2 leads"],
+  ["FLxxx", "warn", "This node cannot reach 3 of 5", "node2 leads"],
+  ["Fx", "bad", "1 of 2 down: writes have stopped", "a quorum is 2 members"],
+  ["Fxx", "bad", "2 of 3 down: writes have stopped", "a quorum is 2 members"],
+  ["FFx", "bad", "No leader", "writes wait until one is elected"],
+  ["RRR", "bad", "No leader", "writes wait until one is elected"],
+])("the headline for members %s is %s: %s", (letters, tone, text, more) => {
+  expect(headline(reportOf(letters), new Map())).toEqual({ tone, text, more });
+});
+
+test("the headline names an unreachable chain as the reason for having no leader", () => {
+  const report = reportOf("FFx", { chain: { problem: "refused" } });
+  expect(headline(report, new Map()).more).toMatch(/needs the chain/);
+});
+
+test.each([
+  ["intel", 2, "good", "verified, UpToDate"],
+  ["other", 2, "warn", "simulated"],
+  [undefined, 2, null, "accepted, root unknown"],
+  ["intel", 1, null, "not checked"],
+  ["other", 1, "warn", "simulated, not checked"],
+])("under root %s, the quote of node%i is %s: %s", (attestationRoot, number, tone, text) => {
+  const report = reportOf("FLF", { attestationRoot });
+  expect(attestationOf(walletOf(number), report, new Map())).toMatchObject({ tone, text });
+});
+
+test("a worker that was verified by a simulated quote is shown as such", () => {
+  const workload = { kind: "device", verified: true, verifiedBy: "app/hash" };
+  expect(verifierOf(workload)).toBe("quote");
+  expect(verifierOf({ ...workload, isSimulated: true })).toMatchObject({ text: "simulated quote" });
+  expect(verifierOf({ ...workload, verifiedBy: "operator", isSimulated: true })).toBe(
+    "an operator",
+  );
+});
+
+test("the leader is never shown as behind", () => {
+  const follower = { role: "follower", lagEntries: 1 };
+  expect(slowest({ members: [{ role: "leader", lagEntries: 3 }, follower] })).toBe(follower);
+});
+
+test("members are sorted by name, and keep their names in reports of earlier releases", () => {
+  const names = ["node1", "node2", "node3"];
+  const { members } = reportOf("FLF");
+  expect(members.map(({ name }) => name)).toEqual(names);
+  const unnamed = members.map((member) => ({ ...member, name: undefined }));
+  expect(withNames({ members: unnamed }).members.map(({ name }) => name)).toEqual(names);
+});
+
+test("a change of leader names its voters, also if the member reports only slots", () => {
+  const bySlot = { reason: "no-confidence", leader: 1, voters: [1, 2] };
+  const named = { ...bySlot, leaderName: "node7", voterNames: ["node10", "node7"] };
+  expect(changesOfLeader(reportOf("FLF", {}, [bySlot, named]))).toMatchObject([
+    { leaderName: "node2", how: "was voted in by node1 and node2" },
+    { leaderName: "node7", how: "was voted in by node7 and node10" },
+  ]);
+});
