@@ -195,7 +195,7 @@ test("a leave that would cost the others their quorum waits until it no longer d
   await goesOnWithTheseMembers(dataDir, [0, 1], 1);
 });
 
-test("a node that ends before it is a member leaves its token to the next one", async () => {
+test("a node that ends before it is a member returns its token, and the next one gets its own", async () => {
   const cluster = await start(temporaryFolder(), { nodeCount: 1, nodeEnvironment });
   const tell = (line: string) => {
     if (line.includes("started at")) void cluster.kill(1, "SIGKILL");
@@ -206,7 +206,8 @@ test("a node that ends before it is a member leaves its token to the next one", 
   expect(await cluster.join()).toBe(2);
   const { rpcUrl, deployment } = cluster;
   const reader = membershipReader(rpcEndpoint(rpcUrl, 0, 5_000), deployment.contract);
-  expect(await reader.tokenCount()).toBe(2n);
+  expect(await reader.tokenCount()).toBe(3n);
+  expect(await reader.spareTokens(await reader.owner(), 3)).toEqual([2n]);
 });
 
 test("a departure under way goes on at the next start", async () => {

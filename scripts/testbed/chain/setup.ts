@@ -19,6 +19,7 @@ import { missingJobContracts } from "./jobBook.ts";
 import { type MembershipReader, membershipReader, type NodeOnChain } from "./membership.ts";
 import { membershipCreation } from "./membershipCreation.ts";
 import { hexAnswer, type Outbox, openOutbox } from "./outbox.ts";
+import { chooseSpareTokens } from "./spareTokens.ts";
 import { callGas, lend, mint } from "./tokens.ts";
 
 export type SetUpRequest = {
@@ -94,7 +95,7 @@ export async function setUp(request: SetUpRequest): Promise<Deployment> {
   if (found === null) await configure(outbox, address, first);
   const reader = found === null ? null : membershipReader(rpc, found);
   const nodes = await Promise.all(candidates.map((candidate) => look(reader, candidate)));
-  await grantTokens(outbox, address, nodes, reader);
+  await grantTokens(rpc, outbox, address, nodes, reader);
   for (const node of nodes) await fund(rpc, outbox, node);
   for (const { kind, data } of await missingJobContracts(rpc, address)) {
     await outbox.send(`deploy the ${kind}`, { to: factory, data });
@@ -191,6 +192,7 @@ async function configure(outbox: Outbox, address: string, app: Candidate): Promi
 }
 
 async function grantTokens(
+  rpc: Endpoint,
   outbox: Outbox,
   contract: string,
   nodes: readonly SetUpNode[],
@@ -200,10 +202,14 @@ async function grantTokens(
     ({ before }) => before.standing === "none" && before.tokenId === 0n,
   );
   if (newcomers.length === 0) return;
-  const spare = ((await reader?.spareTokens(outbox.from, newcomers.length)) ?? []).values();
+  const names = newcomers.map(({ name }) => name);
+  const spare =
+    reader === null
+      ? null
+      : await chooseSpareTokens({ rpc, contract, operator: outbox.from, names });
   let newest = (await reader?.tokenCount()) ?? 0n;
   for (const { name, wallet } of newcomers) {
-    const { value: free } = spare.next();
+    const free = spare?.get(name);
     if (free === undefined) await mint(outbox, contract, name);
     await lend(outbox, contract, { name, wallet, tokenId: free ?? ++newest });
   }

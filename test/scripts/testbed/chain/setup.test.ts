@@ -123,7 +123,7 @@ test("a token that was taken back serves its node no more", async () => {
   expect((await readerOf(contract).node(nodes[0]?.wallet ?? "")).tokenId).toBe(0n);
 });
 
-test("a token that was taken back is lent before another is minted", async () => {
+test("a token that was taken back is lent again to the node with its name", async () => {
   const { contract } = await run(2, null);
   const outbox = await openOutbox(endpoint());
   await takeBack(outbox, contract, 2n);
@@ -133,6 +133,16 @@ test("a token that was taken back is lent before another is minted", async () =>
   await run(2, contract);
   expect(await reader.spareTokens(outbox.from, 3)).toEqual([]);
   expect(await reader.tokenCount()).toBe(2n);
+});
+
+test("a node gets a new token with its own name, and not an unused one with another name", async () => {
+  const { contract } = await run(2, null);
+  const outbox = await openOutbox(endpoint());
+  await takeBack(outbox, contract, 2n);
+  await outbox.settled(5_000);
+  const agents = [{ name: "node3", endpoint: simulator.sockets[2] ?? "" }];
+  const { nodes } = await setUp({ rpcUrl: anvil.url, agents, contract, timeoutMs: 10_000 });
+  expect((await readerOf(contract).node(nodes[0]?.wallet ?? "")).tokenId).toBe(3n);
 });
 
 test("what the contract refuses is said in its own words", async () => {
