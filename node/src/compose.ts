@@ -14,16 +14,18 @@ import { type Clients, serveClients } from "./parts/clients.ts";
 import { clientTls } from "./parts/clientTls.ts";
 import { askGuestAgent, isInHostsHand } from "./parts/enclave.ts";
 import { becomeMember, placeForServices } from "./parts/member.ts";
+import { memberDirectory } from "./parts/memberDirectory.ts";
 import type { NodeOptions, NodeParts } from "./parts/nodeParts.ts";
 import { meetPeers, monitorEndpoints } from "./parts/peers.ts";
 import { startDaemons } from "./runtime/hosting/daemons.ts";
 import { newNodeState } from "./runtime/nodeState.ts";
+import { createElectionLog } from "./runtime/report/electionLog.ts";
 import { sha256Chain } from "./storage/digest.ts";
 import { openJournal } from "./storage/journal.ts";
 import { isIntelRoot } from "./tee/quote/intelRoot.ts";
 import { loggingCounts } from "./telemetry/debugLog.ts";
 import { watchNode } from "./telemetry/gauges.ts";
-import { withSlots } from "./telemetry/withSlots.ts";
+import { withMembers } from "./telemetry/withMembers.ts";
 import { createBootIdentity } from "./transport/identity.ts";
 
 export type Node = {
@@ -51,12 +53,9 @@ export async function startNode(options: NodeOptions): Promise<Node> {
   const startedMs = performance.now();
   const nodeState = newNodeState({ bootKey, endpoint, version, startedMs }, metrics.count);
   nodeState.attestationRoot = isIntelRoot(options.files.attestationRoot) ? "intel" : "other";
-  const log = withSlots(
-    options.log,
-    () => nodeState.identity?.wallet,
-    (wallet) => nodeState.member?.chainView()?.view.members.find(({ id }) => id === wallet)?.slot,
-    isDebug,
-  );
+  const log = withMembers(options.log, memberDirectory(nodeState), isDebug);
+  const elections = createElectionLog(log.child({ part: "election" }), Date.now);
+  nodeState.elections = elections;
   const journal = await openJournal({
     directory: config.dataDir,
     digest: sha256Chain,
@@ -75,6 +74,7 @@ export async function startNode(options: NodeOptions): Promise<Node> {
     tlsKey,
     journal,
     nodeState,
+    elections,
     signal,
     onWaiting: (reason) => {
       nodeState.waitingFor = reason;

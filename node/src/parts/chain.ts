@@ -10,7 +10,10 @@ import { keepMandates } from "../runtime/contract/mandates.ts";
 import { createNameLookup } from "../runtime/contract/nameLookup.ts";
 import { keepAttesting } from "../runtime/contract/reattest.ts";
 import type { Member } from "../runtime/member.ts";
+import type { ChainView } from "../runtime/ports.ts";
+import { reportClusterChanges } from "../runtime/report/clusterChanges.ts";
 import { sha256Chain } from "../storage/digest.ts";
+import { withTokenNameFile } from "../storage/tokenNameFile.ts";
 import type { Enclave } from "../tee/own/enclave.ts";
 import type { NodeParts } from "./nodeParts.ts";
 
@@ -60,11 +63,12 @@ export async function findContract(
  * Passes the contract's state to the member, and has boots verified again when its lists change.
  */
 export function watchContract(
-  { config, log, nodeState, signal }: NodeParts,
+  parts: NodeParts,
   chain: ClusterChain,
   member: Member,
   verdicts: Verdicts,
 ): Watch {
+  const { config, log, nodeState, signal } = parts;
   const reattest = keepAttesting({
     verdicts,
     everyMs: config.reattestEveryMs,
@@ -74,16 +78,7 @@ export function watchContract(
     log: log.child({ part: "attestation" }),
     signal,
   });
-  const { names } = nodeState;
-  const nameLookup = createNameLookup({
-    names,
-    find: chain.findTokenNames,
-    nowMs: () => performance.now(),
-    log,
-    signal,
-  });
-  const mandates = keepMandates(chain.readMandates, names, log);
-  nodeState.mandates = mandates;
+  const describeView = describeViews(parts, chain);
   const note = noteOfChain({ config, nodeState });
   return watchChain({
     chain,
@@ -93,8 +88,7 @@ export function watchContract(
     onView: (view) => {
       nodeState.chainProblem = null;
       note(null);
-      names.onView(view);
-      nameLookup.onView(view);
+      describeView(view);
       const { mandate, leader, confirmed } = view.view;
       log.debug(
         { block: Number(view.block.number), mandate, leader, confirmed },
@@ -102,7 +96,6 @@ export function watchContract(
       );
       member.onView(view);
       reattest.onView(view);
-      mandates.onView(view);
     },
     onError: ({ fault, message }) => {
       nodeState.chainProblem = message;
@@ -111,6 +104,32 @@ export function watchContract(
     },
     signal,
   });
+}
+
+/** Follows what is only shown to people: the members' names, how mandates began, and the log lines about both. */
+function describeViews(
+  { config, log, nodeState, elections, signal }: NodeParts,
+  { chainId, contract, findTokenNames, readMandates }: ClusterChain,
+): (view: ChainView) => void {
+  const { names } = nodeState;
+  const find = withTokenNameFile(findTokenNames, {
+    directory: config.dataDir,
+    chainId,
+    contract,
+    log,
+  });
+  const nameLookup = createNameLookup({ names, find, nowMs: () => performance.now(), log, signal });
+  nodeState.nameLookup = nameLookup;
+  const mandates = keepMandates(readMandates, names, log);
+  nodeState.mandates = mandates;
+  const namesSettled = nameLookup.settled;
+  const reportChanges = reportClusterChanges({ elections, names, namesSettled, mandates });
+  return (view) => {
+    names.onView(view);
+    nameLookup.onView(view);
+    mandates.onView(view);
+    void reportChanges(view);
+  };
 }
 
 /** Registers this boot and its addresses with the contract. */

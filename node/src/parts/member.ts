@@ -66,6 +66,8 @@ export async function becomeMember(
     callMsMax: config.callMsMax,
     waitingMax: 4_096,
     log: log.child({ part: "consensus" }),
+    names: parts.nodeState.names,
+    elections: parts.elections,
     count: metrics.count,
     onHalt,
     onRestoring: (share) =>

@@ -6,6 +6,7 @@ import type { Files } from "../files.ts";
 import type { AnyService } from "../framework/anyService.ts";
 import type { NodeState } from "../runtime/nodeState.ts";
 import type { Journal, Log } from "../runtime/ports.ts";
+import type { ElectionLog } from "../runtime/report/electionLog.ts";
 import type { Metrics } from "../telemetry/metrics.ts";
 import type { BootIdentity } from "../transport/identity.ts";
 import type { CallContract } from "../walletSignature.ts";
@@ -27,6 +28,7 @@ export type NodeParts = NodeOptions & {
   readonly tlsKey: string;
   readonly journal: Journal;
   readonly nodeState: NodeState;
+  readonly elections: ElectionLog;
   /** Sets what the node waits for, which clients can see; null for nothing. */
   readonly onWaiting: (reason: string | null) => void;
   /** Aborts when the node stops. */

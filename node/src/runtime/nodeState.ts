@@ -5,6 +5,7 @@ import type { Verdicts } from "./attestation.ts";
 import { CallError } from "./calls/calls.ts";
 import type { Mandates } from "./contract/mandates.ts";
 import { createMemberNames, type MemberNames } from "./contract/memberNames.ts";
+import type { NameLookup } from "./contract/nameLookup.ts";
 import type { MemberServices } from "./hosting/atMember.ts";
 import type { Member } from "./member.ts";
 import type { Count, Transaction } from "./ports.ts";
@@ -46,6 +47,7 @@ export type NodeState = {
   /** How the latest mandates began. */
   mandates: Pick<Mandates, "latest"> | null;
   readonly names: MemberNames;
+  nameLookup: Pick<NameLookup, "isExpected"> | null;
   /** The latest log lines about elections and members. */
   elections: Pick<ElectionLog, "latest"> | null;
   waitingFor: string | null;
@@ -80,6 +82,7 @@ export function newNodeState(
     verdicts: null,
     mandates: null,
     names: createMemberNames(),
+    nameLookup: null,
     elections: null,
     waitingFor: "the guest agent",
     attestation: null,

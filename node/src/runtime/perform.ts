@@ -1,12 +1,15 @@
 /** Executes the core's effects, except for persist and send, which belong to the runner. */
 import type { Checkpoint } from "../consensus/checkpoints/checkpoint.ts";
-import type { Halt } from "../consensus/effect.ts";
+import type { Halt, Note } from "../consensus/effect.ts";
 import type { Input } from "../consensus/input.ts";
 import type { Hash } from "../consensus/state/ids.ts";
 import type { Replica } from "../consensus/state/replica.ts";
 import type { Calls } from "./calls/calls.ts";
 import type { ContractRequester } from "./contract/contractRequests.ts";
+import type { MemberNames } from "./contract/memberNames.ts";
 import type { Log, SignCheckpoint } from "./ports.ts";
+import { describeVote } from "./report/describeVote.ts";
+import type { ElectionLog } from "./report/electionLog.ts";
 import type { Outward } from "./runner.ts";
 import type { CommitEvents, Replicated } from "./state/replicated.ts";
 
@@ -26,6 +29,8 @@ export type PerformerOptions = {
   readonly refreshView: () => void;
   readonly snapshotEvery: number;
   readonly log: Log;
+  readonly names: Pick<MemberNames, "ofWallet">;
+  readonly elections: Pick<ElectionLog, "write">;
   readonly onDefect: (error: unknown) => void;
   readonly onHalt: (exitCode: number, why: string) => void;
 };
@@ -34,7 +39,7 @@ export type PerformerOptions = {
 export function createPerformer(
   options: PerformerOptions,
 ): (effect: Outward, replica: Replica) => void {
-  const { replicated, calls, contractRequester, log } = options;
+  const { replicated, calls, contractRequester } = options;
   const ending = createEnding(options);
   const sign = createSigner(options, ending);
   const events: CommitEvents = {
@@ -80,7 +85,7 @@ export function createPerformer(
         options.refreshView();
         break;
       case "note":
-        log[effect.severity]({ event: effect.event, ...effect.detail }, effect.event);
+        logNote(effect, options);
         break;
       case "halt":
         ending.halted(effect);
@@ -89,6 +94,12 @@ export function createPerformer(
         if (replica.view !== null) contractRequester.carryOut(effect, replica.view);
     }
   };
+}
+
+function logNote(note: Note, { log, names, elections }: PerformerOptions): void {
+  const line = describeVote(note, names);
+  if (line !== null) elections.write(line);
+  else log[note.severity]({ event: note.event, ...note.detail }, note.event);
 }
 
 type Ending = {

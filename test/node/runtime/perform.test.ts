@@ -6,6 +6,7 @@ import { type Hash, noHash } from "../../../node/src/consensus/state/ids.ts";
 import { boot } from "../../../node/src/consensus/state/replica.ts";
 import { createCalls } from "../../../node/src/runtime/calls/calls.ts";
 import { createPerformer, exitInvariant, exitReplaced } from "../../../node/src/runtime/perform.ts";
+import { createElectionLog } from "../../../node/src/runtime/report/electionLog.ts";
 import type { Outward } from "../../../node/src/runtime/runner.ts";
 import { createReplicated } from "../../../node/src/runtime/state/replicated.ts";
 import { storeOptions, versionRaised } from "../../support/raising.ts";
@@ -36,6 +37,8 @@ function open(sign: () => Promise<string> = () => Promise.resolve(signature)) {
     refreshView: () => undefined,
     snapshotEvery: 3,
     log,
+    names: { ofWallet: (wallet) => wallet.replace("0x", "node") },
+    elections: createElectionLog(log, () => 0),
     onDefect: () => expect.fail(),
     onHalt: (exitCode, why) => halts.push({ exitCode, why }),
   });
@@ -149,4 +152,33 @@ test("a signature that comes after the end is not passed on", async () => {
   expect(signed).toHaveLength(1);
   expect(inputs).toEqual([]);
   expect(halts).toEqual([{ exitCode: exitReplaced, why: "another boot" }]);
+});
+
+const vote = "no confidence in node1, with node2 as successor";
+
+test.each([
+  ["leader-suspected", "silent", "node1 has been silent for 1.0 s: suspecting the leader"],
+  [
+    "leader-suspected",
+    "not-serving",
+    "node1 has not been serving for 1.0 s: suspecting the leader",
+  ],
+  [
+    "leader-suspected",
+    "endpoint-unreachable",
+    "node1 has not answered at its client endpoint for 1.0 s: suspecting the leader",
+  ],
+  ["no-confidence-signed", "", `voted ${vote}`],
+  [
+    "no-confidence-cast",
+    "",
+    `the election is taking long: sending the vote of ${vote}, directly to the chain`,
+  ],
+  ["no-confidence-withdrawn", "", "withdrew the vote of no confidence in node1"],
+  ["became-leader", "", "became-leader"],
+])("the note %s %s is logged as one line: %s", (event, cause, sentence) => {
+  const { perform, lines } = open();
+  const detail = { leader: "0x1", successor: "0x2", mandate: 3, cause, waitedMs: 1_024 };
+  perform({ kind: "note", severity: "info", event, detail });
+  expect(lines).toMatchObject([{ level: "info", fields: { event, ...detail }, sentence }]);
 });

@@ -80,17 +80,39 @@ async function perform(
     const sent = await send(options, request, view);
     if (!sent) return;
     count("contract_requests_total", { kind: request.kind, outcome: "mined" });
-    log.info(about, "the chain took the request");
+    log.info(about, `the chain accepted ${describeRequest(request)}`);
     refreshView();
   } catch (error) {
     const fault = error instanceof ClusterError ? error.fault : { reason: String(error) };
     const outcome = isOvertaken(fault) ? "overtaken" : "failed";
     count("contract_requests_total", { kind: request.kind, outcome });
+    const what = describeRequest(request);
+    // This is normal in an election: several members hold the votes, and the first transaction decides it.
     if (outcome === "overtaken")
-      log.info({ ...about, fault }, "the chain has no need of the request");
-    else log.warn({ ...about, fault }, "the request failed; it is made again while it is needed");
+      log.debug({ ...about, fault }, `the chain no longer needs ${what}`);
+    else
+      log.warn({ ...about, fault }, `sending ${what} failed, and is repeated while it is needed`);
     refreshView();
   }
+}
+
+const descriptions: Readonly<Record<ContractRequest["kind"], string>> = {
+  "sign-vote": "this member's vote of no confidence",
+  "sign-removal": "this member's vote for a removal",
+  "submit-no-confidence": "the collected votes of no confidence",
+  "submit-removal": "the collected votes to remove a member",
+  "cast-vote": "this member's vote of no confidence",
+  "hand-over": "the handover to a new leader",
+  "cold-start": "the cold start",
+  admit: "the admission of a member",
+  remove: "the removal of a member",
+  anchor: "the anchor",
+  "report-equivocation": "the proof that a member signed contradicting checkpoints",
+};
+
+function describeRequest(request: ContractRequest): string {
+  const isWithdrawal = request.kind === "cast-vote" && !request.noConfidence;
+  return isWithdrawal ? "the withdrawal of this member's vote" : descriptions[request.kind];
 }
 
 /**

@@ -1,4 +1,6 @@
 /** The latest mandates and how they began, shown to people: who led, and who voted against whom. */
+import { setTimeout as pause } from "node:timers/promises";
+import { ClusterError } from "../../errors.ts";
 import type { ChainView, Log } from "../ports.ts";
 import type { MemberNames } from "./memberNames.ts";
 
@@ -36,6 +38,8 @@ export type ReadMandates = (from: bigint, to: bigint) => Promise<readonly Mandat
 
 export type Mandates = {
   onView(view: ChainView): void;
+  /** Resolves when the mandates up to the last view are read, or after a few failed attempts. */
+  caughtUp(): Promise<void>;
   /** Newest first. */
   latest(): readonly MandateBegun[];
 };
@@ -43,6 +47,8 @@ export type Mandates = {
 const keptMax = 12;
 /** Most endpoints search at most this many blocks at a time: on Ethereum a third of a day. */
 const blocksMax = 2_000n;
+/** An endpoint may show a block a moment before it has the logs. */
+const [retriesMax, retryMs] = [2, 500];
 
 export function keepMandates(
   read: ReadMandates,
@@ -52,38 +58,61 @@ export function keepMandates(
   const known = new Map<number, KnownMandate>();
   let newest: ChainView | null = null;
   let readTo = { mandate: 0, leader: "", block: -1n };
-  let isReading = false;
+  /** The newest block that is known to have had no news. */
+  let calmBlock = -1n;
+  let reading: Promise<void> | null = null;
 
-  function isNews({ view }: ChainView): boolean {
-    return view.mandate !== readTo.mandate || (view.leader ?? "") !== readTo.leader;
+  function findNews(): ChainView | null {
+    if (newest === null) return null;
+    const { mandate, leader } = newest.view;
+    return mandate !== readTo.mandate || (leader ?? "") !== readTo.leader ? newest : null;
   }
 
-  async function catchUp(): Promise<void> {
-    if (isReading) return;
-    isReading = true;
+  function catchUp(): Promise<void> {
+    if (reading === null && findNews() !== null) reading = readNews();
+    return reading ?? Promise.resolve();
+  }
+
+  async function readNews(): Promise<void> {
     try {
-      while (newest !== null && isNews(newest)) {
-        const { view, members, block } = newest;
-        const earliest = block.number > blocksMax ? block.number - blocksMax : 0n;
-        // A reorganisation may have replaced mandates that were read before.
-        const goesOn = view.mandate > readTo.mandate && readTo.block <= block.number;
-        const from = goesOn && readTo.block > earliest ? readTo.block : earliest;
-        for (const one of withTokens(await read(from, block.number), members)) {
-          known.set(one.logged.mandate, one);
-        }
-        readTo = { mandate: view.mandate, leader: view.leader ?? "", block: block.number };
-      }
+      for (let news = findNews(); news !== null; news = findNews()) await readUpTo(news);
     } catch (error) {
       log.debug({ reason: String(error) }, "how mandates began could not be read");
     } finally {
-      isReading = false;
+      reading = null;
     }
+  }
+
+  async function readUpTo({ view, members, block }: ChainView): Promise<void> {
+    const earliest = block.number > blocksMax ? block.number - blocksMax : 0n;
+    // A reorganisation may have replaced mandates that were read before.
+    const goesOn = view.mandate > readTo.mandate && readTo.block <= block.number;
+    const from = goesOn && readTo.block > earliest ? readTo.block : earliest;
+    const logged = await read(from, block.number).catch((error: unknown) => {
+      // For endpoints that search fewer blocks: the news itself is in the last few.
+      if (!isTooLarge(error)) throw error;
+      return read(
+        calmBlock >= 0n && calmBlock < block.number ? calmBlock : block.number,
+        block.number,
+      );
+    });
+    for (const one of withTokens(logged, members)) known.set(one.logged.mandate, one);
+    readTo = { mandate: view.mandate, leader: view.leader ?? "", block: block.number };
+    calmBlock = block.number;
   }
 
   return {
     onView(view) {
       newest = view;
+      if (findNews() === null) calmBlock = view.block.number;
       void catchUp();
+    },
+    async caughtUp() {
+      await catchUp();
+      for (let left = retriesMax; left > 0 && findNews() !== null; left -= 1) {
+        await pause(retryMs, undefined, { ref: false });
+        await catchUp();
+      }
     },
     latest: () => {
       const inForce = newest?.view.mandate ?? 0;
@@ -93,6 +122,10 @@ export function keepMandates(
       return all.slice(0, keptMax).map((one) => withNames(one, names));
     },
   };
+}
+
+function isTooLarge(error: unknown): boolean {
+  return error instanceof ClusterError && error.fault.code === "chain.tooLarge";
 }
 
 /** Goes back in time from the present members, and puts each removed member back into its slot. */

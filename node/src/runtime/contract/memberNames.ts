@@ -9,7 +9,7 @@ import type { ChainView } from "../ports.ts";
 
 export type MemberNames = {
   /** Records which wallet has which token. Former members are remembered. */
-  onView(view: ChainView): void;
+  onView(view: Pick<ChainView, "members" | "pending">): void;
   /** Records the name that a token was minted with. It is untrusted text, and may be empty. */
   add(tokenId: bigint, minted: string): void;
   has(tokenId: bigint): boolean;

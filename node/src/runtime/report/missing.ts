@@ -4,6 +4,7 @@ import { isSilentFor } from "../../consensus/leadership/removals.ts";
 import type { ContractView } from "../../consensus/state/contractView.ts";
 import { quorumSize } from "../../consensus/state/quorum.ts";
 import type { Replica } from "../../consensus/state/replica.ts";
+import { listNames, type MemberNames } from "../contract/memberNames.ts";
 import type { ChainView } from "../ports.ts";
 
 /**
@@ -13,7 +14,11 @@ import type { ChainView } from "../ports.ts";
 const goneForGoodAfterMs = 60_000;
 
 /** @returns null when the present members can have a leader without anyone or anything else */
-export function describeMissing(replica: Replica, { view, members }: ChainView): string | null {
+export function describeMissing(
+  replica: Replica,
+  { view, members }: ChainView,
+  names: Pick<MemberNames, "ofToken">,
+): string | null {
   const { setup } = replica;
   const { length } = members;
   if (view.mandate === 0) {
@@ -27,8 +32,9 @@ export function describeMissing(replica: Replica, { view, members }: ChainView):
   if (missing.length === 0 || normal >= quorum) {
     return view.confirmed ? null : describeUnconfirmed(replica, view);
   }
-  const places = missing.map(({ slot, endpoint }) => `slot ${slot} (${endpoint})`).join(", ");
-  const whom = `${missing.length === 1 ? "the member" : "members"} in ${places}`;
+  const whom = listNames(
+    missing.map(({ tokenId, endpoint }) => `${names.ofToken(tokenId)} (${endpoint})`),
+  );
   if (here.length < quorum) return `${whom}: of ${length} members, ${quorum} have to be in touch`;
   if (normal + missing.length >= quorum) return `${whom}: too many of the others have restarted`;
   if (setup.coldStart === "majority") return null;

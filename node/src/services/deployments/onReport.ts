@@ -21,12 +21,14 @@ export function onReport(c: Books, by: string, sign: Sign, look: Timer<null>): v
   const { beat, endpoint, capacity, sealed, reason, replicas, gone, images, silent } = sign;
   const before = c.members.get(by);
   const slot = c.cluster.slots[by] ?? null;
+  const name = c.cluster.names?.[by] ?? before?.name;
   const boot = bootOf(beat);
   const isNewBoot = before === undefined || bootOf(before.beat) !== boot;
   const heardSince = isNewBoot ? c.index : before.heardSince;
   const standing = before?.standing ?? "member";
   const reported = {
     slot,
+    ...(name === undefined ? {} : { name }),
     member: by,
     endpoint,
     capacity,

@@ -121,6 +121,8 @@ export type Capacity = z.output<typeof machine>;
 const member = z.object({
   /** Its slot on the contract; null if the leader did not see it there. */
   slot: z.int().nullable().default(null),
+  /** The name of its token. Leaders of earlier releases leave it out. */
+  name: z.string().optional(),
   /** Its wallet. */
   member: z.string(),
   /** Its URL for clients. Members and leaders of e48c7c7e leave it out. */
@@ -245,10 +247,9 @@ export function slotOf({ members }: { readonly members: Rows<Member> }, wallet: 
 /** The boot that sent the beat. */
 export const bootOf = (beat: string): string => beat.split("/")[0] ?? "";
 
-/** A member's name for people. */
+/** A member's name for people, or its wallet if the name is not known. */
 export function nameOf(c: { readonly members: Rows<Member> }, wallet: string): string {
-  const slot = slotOf(c, wallet);
-  return slot === null ? wallet : `slot ${slot}`;
+  return c.members.get(wallet)?.name ?? wallet;
 }
 
 /** @param why replicas of it are missing; null if none are, or they are on their way @returns whether that changed */

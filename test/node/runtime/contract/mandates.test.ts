@@ -1,9 +1,11 @@
 import { expect, test } from "vitest";
+import { ChainError } from "../../../../node/src/chain/errors.ts";
 import {
   keepMandates,
   type MandateLogged,
 } from "../../../../node/src/runtime/contract/mandates.ts";
 import type { ChainView } from "../../../../node/src/runtime/ports.ts";
+import { chainViewOf } from "../../../support/chainViews.ts";
 import { recordingLog } from "../../../support/recorders.ts";
 
 const { log } = recordingLog();
@@ -80,4 +82,29 @@ test("a read that fails is made again with the next view", async () => {
   fails = false;
   mandates.onView(viewAt(1, 10n));
   await expect.poll(() => mandates.latest().length).toBe(1);
+});
+
+test("a mandate names those who had the slots then, even if a slot has changed hands", async () => {
+  const removal = { ...begun(3, 0), voters: [], removed: { slot: 1, tokenId: 7n } };
+  const mandates = keepMandates(async () => [begun(2, 1), removal, begun(4, 1)], names, log);
+  mandates.onView(chainViewOf({ tokens: [1, 2, 3], mandate: 4 }));
+  await mandates.caughtUp();
+  expect(mandates.latest()).toMatchObject([
+    { mandate: 4, leaderName: "node2", voterNames: ["node2", "node3"], transaction: "0x4" },
+    { mandate: 3, leaderName: "node1" },
+    { mandate: 2, leaderName: "node7", voterNames: ["node7", "node3"] },
+  ]);
+});
+
+test("an endpoint that searches only a few blocks still shows how a new mandate began", async () => {
+  async function read(from: bigint, to: bigint): Promise<readonly MandateLogged[]> {
+    if (to - from >= 10n) throw new ChainError({ code: "chain.tooLarge", reason: "" }, "too large");
+    return [begun(1, 0), begun(50, 1)].filter(({ block }) => block >= from && block <= to);
+  }
+  const mandates = keepMandates(read, names, log);
+  for (const view of [viewAt(49, 100n), viewAt(49, 498n), viewAt(50, 502n)]) {
+    mandates.onView(view);
+    await mandates.caughtUp();
+  }
+  expect(mandates.latest()).toMatchObject([{ mandate: 50 }]);
 });

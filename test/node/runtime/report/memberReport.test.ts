@@ -92,6 +92,7 @@ function stationWith(known: NodeState["verdicts"]): NodeState {
     verdicts: known,
     mandates: null,
     names,
+    nameLookup: null,
     elections: null,
     chainProblem: null,
     waitingFor: null,
@@ -128,15 +129,13 @@ test("those are counted whose attestation holds, this node among them", () => {
 });
 
 test("what passed between this node and the others is told of each by the contract's names", () => {
-  const others = records
-    .slice(1)
-    .map(({ slot, id, endpoint }) => ({
-      name: `node${slot + 1}`,
-      slot,
-      wallet: id,
-      endpoint,
-      ...traffic,
-    }));
+  const others = records.slice(1).map(({ slot, id, endpoint }) => ({
+    name: `node${slot + 1}`,
+    slot,
+    wallet: id,
+    endpoint,
+    ...traffic,
+  }));
   expect(peerStatuses(judging)).toEqual(others);
   expect(peerStatuses({ ...judging, member: null })).toBeNull();
 });

@@ -90,6 +90,7 @@ function stationWith(
     verdicts: null,
     mandates: null,
     names,
+    nameLookup: null,
     elections: null,
     chainProblem: null,
     waitingFor: null,
@@ -287,17 +288,15 @@ test("after an outage a node names the members that it waits for, and what ends 
     expect(reasonOf(nodeState)).toBe(`no active leader is known${added}`);
     return told;
   };
-  const [, second, third] = all.map(({ slot, endpoint }) => `slot ${slot} (${endpoint})`);
+  const [, second, third] = all.map(({ slot, endpoint }) => `node${slot + 1} (${endpoint})`);
   const twoOfThree = "of 3 members, 2 have to be in touch";
-  expect(waitingFor(outage("recovering", []))).toBe(
-    `members in ${second}, ${third}: ${twoOfThree}`,
-  );
-  expect(waitingFor(outage("normal", []))).toBe(`members in ${second}, ${third}: ${twoOfThree}`);
+  expect(waitingFor(outage("recovering", []))).toBe(`${second} and ${third}: ${twoOfThree}`);
+  expect(waitingFor(outage("normal", []))).toBe(`${second} and ${third}: ${twoOfThree}`);
   expect(waitingFor(outage("normal", [[2, "recovering"]]))).toBe(
-    `the member in ${second}: too many of the others have restarted`,
+    `${second}: too many of the others have restarted`,
   );
   const restarted = outage("recovering", [[1, "recovering"]]);
-  const allBack = `the member in ${third}: a majority has restarted, so all members have to be back`;
+  const allBack = `${third}: a majority has restarted, so all members have to be back`;
   const silentFor = (ms: number) => {
     const { id } = roster.members[2] ?? expect.unreachable();
     return { ...restarted, silentSince: new Map([[id, restarted.awakeMs - ms]]) };
@@ -336,4 +335,25 @@ test("without a leader it says that a member speaks another release's messages",
   );
   expect(statusOf(nodeState, nowMs)).toMatchObject({ waitingFor: reason });
   expect(healthOf(nodeState, nowMs)).toEqual({ ok: false, reason });
+});
+
+test("the status has the names of this node and of the leader, and the id of its own token", () => {
+  expect(statusOf(stationWith(hearing(alone, 10), [viewWith(all)]), nowMs)).toMatchObject({
+    node: { name: "node1", tokenId: "1" },
+    leader: { name: "node2" },
+  });
+  const pending = viewWith(others, { pending: [recordOf(selfSeat)] });
+  expect(statusOf(stationWith(alone, [pending]), nowMs).node.name).toBe("node1");
+  const unlisted = statusOf(stationWith(alone, [viewWith(others)]), nowMs);
+  expect(unlisted.node).toMatchObject({ name: null, tokenId: null });
+});
+
+test("without a leader and without the chain, a node reports that the election waits for the chain", () => {
+  const chainProblem = "the chain cannot be reached: connection refused";
+  const survivor = stationWith(outage("normal", [[1, "normal"]]), [viewWith(all)]);
+  const waitingFor = `the chain: the election of a leader needs it, but ${chainProblem}`;
+  expect(statusOf({ ...survivor, chainProblem }, nowMs).waitingFor).toBe(waitingFor);
+  expect(reasonOf({ ...survivor, chainProblem })).toContain(`it waits for ${waitingFor}`);
+  const follower = stationWith(hearing(alone, 10), [viewWith(all)]);
+  expect(statusOf({ ...follower, chainProblem }, nowMs)).not.toHaveProperty("waitingFor");
 });

@@ -62,7 +62,7 @@ test("it waits for a lost one that nothing ends, and says where that is", async 
   await miss(lost.member, 86_400_000);
   expect(replicas()).toHaveLength(1);
   const { waiting } = (await call("GET /api/v1/deployments/:name")).body;
-  expect(waiting).toContain(`may still run at slot ${members.indexOf(lost.member)},`);
+  expect(waiting).toContain(`may still run at node${members.indexOf(lost.member) + 1},`);
   expect((await call("POST /api/v1/deployments/:name/plan", alone)).body).toMatchObject({
     start: [],
     stop: [],

@@ -25,7 +25,7 @@ test("a replica without room is told what it needs, and what is free where", asy
   await say();
   await call("POST /deploy", { image, replicas: 4, resources: { cpu: 2.5 } });
   expect((await shown()).waiting).toContain(
-    "no room for 1 more: each needs 2.5 CPUs and 256 MB; free are 1.5 CPUs and 3840 MB at slot ",
+    "no room for 1 more: each needs 2.5 CPUs and 256 MB; free are 1.5 CPUs and 3840 MB at node",
   );
 });
 

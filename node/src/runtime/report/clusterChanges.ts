@@ -1,0 +1,121 @@
+/**
+ * Logs the changes between one view of the contract and the next: a new leader, and members that joined or left.
+ *
+ * The first view is only the starting point, so a restarted node does not report old events as news.
+ */
+import type { MandateBegun, Mandates } from "../contract/mandates.ts";
+import { listNames, type MemberNames } from "../contract/memberNames.ts";
+import type { ChainView, MemberRecord } from "../ports.ts";
+import type { ElectionLine, ElectionLog } from "./electionLog.ts";
+
+export type ClusterChangesOptions = {
+  readonly elections: Pick<ElectionLog, "write">;
+  readonly names: Pick<MemberNames, "ofToken" | "ofWallet">;
+  /** Resolves when names that are about to arrive have done so. */
+  readonly namesSettled: () => Promise<void>;
+  readonly mandates: Pick<Mandates, "latest" | "caughtUp">;
+};
+
+/** @returns a function to call with each view. It resolves when the lines for that view are written. */
+export function reportClusterChanges(
+  options: ClusterChangesOptions,
+): (view: ChainView) => Promise<void> {
+  const { elections, namesSettled, mandates } = options;
+  let last: ChainView | null = null;
+  let written = Promise.resolve();
+
+  async function report(before: ChainView, now: ChainView): Promise<void> {
+    await Promise.all([namesSettled(), mandates.caughtUp()]);
+    const lines = [
+      ...describeMembers(before, now, options),
+      ...describeLeaders(before, now, options),
+    ];
+    for (const line of lines) elections.write(line);
+  }
+
+  return (now) => {
+    const before = last;
+    last = now;
+    if (before !== null && hasChanged(before, now)) {
+      written = written.then(() => report(before, now));
+    }
+    return written;
+  };
+}
+
+function hasChanged({ view: before }: ChainView, { view: now }: ChainView): boolean {
+  return (
+    before.mandate !== now.mandate ||
+    before.leader !== now.leader ||
+    before.roster.hash !== now.roster.hash
+  );
+}
+
+function describeMembers(
+  before: ChainView,
+  now: ChainView,
+  { names }: ClusterChangesOptions,
+): readonly ElectionLine[] {
+  const { length } = now.members;
+  function describe(event: "joined" | "left", { id, tokenId }: MemberRecord): ElectionLine {
+    const size = length === 1 ? "1 member" : `${length} members`;
+    return {
+      event,
+      message: `${names.ofToken(tokenId)} ${event} the cluster, which now has ${size}`,
+      fields: { member: id, tokenId: tokenId.toString(), mandate: now.view.mandate },
+    };
+  }
+  return [
+    ...onlyIn(before, now).map((record) => describe("left", record)),
+    ...onlyIn(now, before).map((record) => describe("joined", record)),
+  ];
+}
+
+function onlyIn(view: ChainView, other: ChainView): readonly MemberRecord[] {
+  return view.members.filter(({ id }) => other.members.every((record) => record.id !== id));
+}
+
+/** There may be several, if this node did not read the contract in between. */
+function describeLeaders(
+  { view: before }: ChainView,
+  { view: now }: ChainView,
+  { names, mandates }: ClusterChangesOptions,
+): readonly ElectionLine[] {
+  const begun = mandates
+    .latest()
+    .filter(({ mandate }) => mandate > before.mandate && mandate <= now.mandate);
+  const lines = begun.toReversed().flatMap((one) => describeMandate(one) ?? []);
+  if (lines.length > 0 || now.leader === before.leader || now.leader === null) return lines;
+  const how =
+    now.mandate > before.mandate
+      ? "the RPC endpoint did not return the votes and the transaction"
+      : `a reorganisation of the chain took back mandate ${before.mandate}`;
+  const leaderName = names.ofWallet(now.leader);
+  const fields = { mandate: now.mandate, leaderName };
+  return [{ event: "new-leader", message: `${leaderName} is the new leader: ${how}`, fields }];
+}
+
+/** @returns null if the leader stayed the same */
+function describeMandate(begun: MandateBegun): ElectionLine | null {
+  const { mandate, leaderName, voterNames, transaction } = begun;
+  const what = describeReason(begun);
+  if (what === null) return null;
+  return {
+    event: "new-leader",
+    message: `${leaderName} is ${what}, in transaction ${transaction}`,
+    fields: { mandate, leaderName, voterNames, transaction },
+  };
+}
+
+function describeReason({ reason, voterNames }: MandateBegun): string | null {
+  switch (reason) {
+    case "genesis":
+      return "the first leader: named by the contract when the last founding member registered";
+    case "no-confidence":
+      return `the new leader: voted in by ${listNames(voterNames) || "a majority"}`;
+    case "hand-over":
+      return "the new leader: the previous leader handed over";
+    default:
+      return null;
+  }
+}

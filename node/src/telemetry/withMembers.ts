@@ -1,0 +1,40 @@
+/** People know a member by its name, but the code knows it by its wallet. This adds names and slots to log lines. */
+import type { Log } from "../runtime/ports.ts";
+
+/** The functions return undefined for what is not known yet, and for a text that is not a member's wallet. */
+export type MemberDirectory = {
+  ownWallet(): string | undefined;
+  nameOf(wallet: string): string | undefined;
+  slotOf(wallet: string): number | undefined;
+};
+
+/**
+ * Each line gets this node's name as `node`, and its `slot`. Beside each field that holds a member's wallet, such as
+ * `leader`, it gets that member's name and slot: `leaderName` and `leaderSlot`.
+ *
+ * @param isDebug false: debug lines are dropped before any work is done for them
+ */
+export function withMembers(log: Log, directory: MemberDirectory, isDebug = true): Log {
+  const { ownWallet, nameOf, slotOf } = directory;
+
+  function named(fields: object): object {
+    const added = Object.entries(fields).flatMap(([field, value]) => {
+      if (typeof value !== "string") return [];
+      const both = [
+        [`${field}Name`, nameOf(value)],
+        [`${field}Slot`, slotOf(value)],
+      ] as const;
+      return both.filter(([, known]) => known !== undefined);
+    });
+    const own = ownWallet() ?? "";
+    return { node: nameOf(own), slot: slotOf(own), ...fields, ...Object.fromEntries(added) };
+  }
+
+  return {
+    debug: isDebug ? (fields, sentence) => log.debug(named(fields), sentence) : () => undefined,
+    info: (fields, sentence) => log.info(named(fields), sentence),
+    warn: (fields, sentence) => log.warn(named(fields), sentence),
+    error: (fields, sentence) => log.error(named(fields), sentence),
+    child: (fields) => withMembers(log.child(fields), directory, isDebug),
+  };
+}

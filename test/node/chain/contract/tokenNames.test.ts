@@ -1,0 +1,103 @@
+/** The search for names on a real chain, through endpoints with the limits of real providers. */
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { tokenNameFinder } from "../../../../node/src/chain/contract/tokenNames.ts";
+import { failover } from "../../../../node/src/chain/endpoints/failover.ts";
+import {
+  type Endpoint,
+  RpcRefusal,
+  rpcEndpoint,
+} from "../../../../node/src/chain/endpoints/rpc.ts";
+import { mintingFor } from "../../../../scripts/testbed/chain/tokens.ts";
+import { type Anvil, startAnvil } from "../../../support/anvil.ts";
+import { deployMembership, transact } from "../../../support/membership.ts";
+
+type Provider = {
+  /** The most blocks in one request for logs. */
+  readonly rangeMax?: number;
+  readonly isPruned?: boolean;
+  readonly scanRequestsMax?: number;
+};
+
+let anvil: Anvil;
+let contract: string;
+let newestBlock: bigint;
+
+/** Tokens 1 and 2 are about 200 blocks old. Token 3 is new, and has no name. */
+beforeAll(async () => {
+  anvil = await startAnvil();
+  const [owner = ""] = await anvil.rpc<readonly string[]>("eth_accounts");
+  const mint = (name: string) =>
+    transact(anvil, { from: owner, to: contract, data: mintingFor(owner, name) });
+  await anvil.rpc("anvil_mine", [120]);
+  ({ contract } = await deployMembership(anvil, { kmsRoot: owner, appId: owner, genesisSize: 3 }));
+  await mint("node1");
+  await mint("zürich");
+  await anvil.rpc("anvil_mine", [200]);
+  await mint("");
+  newestBlock = BigInt(await anvil.rpc<string>("eth_blockNumber"));
+});
+afterAll(() => anvil.stop());
+
+function finderAt(provider: Provider) {
+  const { rangeMax = Number.POSITIVE_INFINITY, isPruned, scanRequestsMax = 500 } = provider;
+  const real = rpcEndpoint(anvil.url, 0, 30_000);
+  const requests: string[] = [];
+  const call: Endpoint["call"] = async (method, params) => {
+    requests.push(method);
+    const refusal = (text: string) => new RpcRefusal(-32_000, text, null, { method, status: 200 });
+    if (method === "eth_call" && isPruned) throw refusal("missing trie node");
+    const { fromBlock, toBlock } = params[0] as Record<string, string>;
+    if (Number(toBlock) - Number(fromBlock) >= rangeMax) throw refusal("block range is too wide");
+    return await real.call(method, params);
+  };
+  const limits = { pauseMs: 0, scanRequestsMax };
+  const find = tokenNameFinder(failover([{ name: "provider", call }]), contract, limits);
+  async function namesOf(...tokenIds: readonly bigint[]) {
+    const names = new Map<bigint, string>();
+    const { signal } = new AbortController();
+    await find({ tokenIds, newestBlock, onName: (id, name) => names.set(id, name), signal });
+    return tokenIds.map((id) => names.get(id));
+  }
+  return { namesOf, requests };
+}
+
+const all = ["node1", "zürich", ""];
+/** The request for all blocks, and one for each size of range down to ten blocks. */
+const probes = 6;
+
+test("an endpoint without limits gives all names in one request", async () => {
+  const { namesOf, requests } = finderAt({});
+  expect(await namesOf(1n, 2n, 3n)).toEqual(all);
+  expect(requests).toEqual(["eth_getLogs"]);
+});
+
+test("a new token is found in the newest blocks", async () => {
+  const { namesOf, requests } = finderAt({ rangeMax: 10, isPruned: true });
+  expect(await namesOf(3n)).toEqual([""]);
+  expect(requests).toHaveLength(probes);
+});
+
+test("with a limited range, old mints are found by a binary search", async () => {
+  const { namesOf, requests } = finderAt({ rangeMax: 10, scanRequestsMax: 0 });
+  expect(await namesOf(1n, 2n, 3n)).toEqual(all);
+  expect(requests.length).toBeLessThanOrEqual(probes + 2 * 7);
+});
+
+test("with a limited range and pruned state, old mints are found by going back range by range", async () => {
+  const { namesOf, requests } = finderAt({ rangeMax: 100, isPruned: true });
+  expect(await namesOf(1n, 2n, 3n)).toEqual(all);
+  expect(requests.length).toBeLessThanOrEqual(probes + 3);
+});
+
+test("all searches of a process share one limit for going back", async () => {
+  const { namesOf, requests } = finderAt({ rangeMax: 10, isPruned: true, scanRequestsMax: 5 });
+  expect(await namesOf(1n, 3n)).toEqual([undefined, ""]);
+  expect(await namesOf(1n)).toEqual([undefined]);
+  expect(requests).toHaveLength(2 * (probes + 1) + 5);
+});
+
+test("an endpoint that returns no logs at all ends the search with its reason", async () => {
+  const { namesOf, requests } = finderAt({ rangeMax: 0 });
+  await expect(namesOf(1n)).rejects.toThrow("block range is too wide");
+  expect(requests).toHaveLength(probes);
+});

@@ -1,0 +1,41 @@
+import { expect, test } from "vitest";
+import { createMemberNames } from "../../../../node/src/runtime/contract/memberNames.ts";
+import { chainViewOf, walletOf } from "../../../support/chainViews.ts";
+
+test.each([
+  ["node7", "node7"],
+  ["  berlin 1 ", "berlin 1"],
+  ["", "token-2"],
+  [" ", "token-2"],
+  ["token-3", "token-2"],
+  ["a\u001b[2J\nb\u202e", "a\\u001b[2J\\u000ab\\u202e"],
+])("token 2 minted as %j is called %j", (minted, name) => {
+  const names = createMemberNames();
+  names.add(2n, minted);
+  expect(names.ofToken(2n)).toBe(name);
+});
+
+test("a token whose name is unknown is called by its id, and a stranger by its wallet", () => {
+  const names = createMemberNames();
+  names.onView(chainViewOf({ tokens: [1, 2] }));
+  expect(names.ofWallet(walletOf(2))).toBe("token-2");
+  expect(names.ofWallet(walletOf(9))).toBe(walletOf(9));
+});
+
+test("a name that two members share belongs to the older token until that one leaves", () => {
+  const names = createMemberNames();
+  names.add(2n, "node2");
+  names.add(4n, "node2");
+  names.onView(chainViewOf({ tokens: [1, 2, 4] }));
+  expect([names.ofToken(2n), names.ofToken(4n)]).toEqual(["node2", "token-4"]);
+  names.onView(chainViewOf({ tokens: [1, 4] }));
+  expect(names.ofToken(4n)).toBe("node2");
+});
+
+test("a member that has left keeps its name", () => {
+  const names = createMemberNames();
+  names.add(2n, "node2");
+  names.onView(chainViewOf({ tokens: [1, 2] }));
+  names.onView(chainViewOf({ tokens: [1] }));
+  expect(names.ofWallet(walletOf(2))).toBe("node2");
+});
