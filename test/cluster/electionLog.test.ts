@@ -78,6 +78,8 @@ test("the survivors of a killed leader log their suspicion, their vote and the n
     const log = await logAt(position);
     const own = log.filter(({ node }) => node === nameAt(position));
     expect(own.map(({ msg }) => msg)).toEqual(expect.arrayContaining(story));
+    const dialFailure = { msg: "dialling a peer failed", memberName: nameAt(killed) };
+    expect(log).toContainEqual(expect.objectContaining(dialFailure));
     expect(JSON.stringify(log)).not.toContain("StaleMandate");
 
     const [{ transaction = "", leaderName } = {}] = (await reportAt(position)).mandates;

@@ -11,8 +11,8 @@ import type { Rejection } from "./rejection.ts";
 export type Rejections = {
   /** @param address the other side's, without its port: an attacker has plenty of ports */
   reject(address: string, rejection: Rejection): void;
-  /** For something that is retried again and again, such as a dial. */
-  failed(what: string, address: string, reason: string): void;
+  /** For something that is retried again and again, such as a dial. @param member the other side's wallet, if known */
+  failed(what: string, address: string, reason: string, member?: string): void;
   /** Which version a member of another release said lately; null if none did. Anybody may have said it. */
   otherVersion(): string | null;
 };
@@ -64,10 +64,10 @@ export function createRejections(log: Log, count: Count, nowMs: () => number): R
       const about = fault == null ? {} : { fault };
       log.warn({ address, reason, detail, ...about, suppressed }, "peer rejected");
     },
-    failed: (what, address, reason) => {
+    failed: (what, address, reason, member) => {
       const suppressed = mayLog(`${what} ${address}`);
       if (suppressed === null) return;
-      log.info({ address, reason, suppressed }, `${what} failed`);
+      log.info({ member, address, reason, suppressed }, `${what} failed`);
     },
     otherVersion() {
       const isRecent = otherVersion !== null && nowMs() - otherVersion.atMs < versionShownMs;
