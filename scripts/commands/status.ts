@@ -5,8 +5,10 @@ import { composeOption, dataDirOption } from "../lib/arguments.ts";
 import { columns } from "../lib/columns.ts";
 import { exitCodes, newCommand, type Result } from "../lib/command.ts";
 import { complain } from "../lib/terminal.ts";
+import { fetchIdentities } from "../testbed/cluster/members/identities.ts";
+import { nodeName } from "../testbed/cluster/node.ts";
 import { openCluster } from "./fault/open.ts";
-import { longTroubles, tableOf } from "./fault/table.ts";
+import { chainText, longTroubles, statusTable } from "./fault/table.ts";
 
 type Parsed = { readonly dataDir: string; readonly compose?: string };
 
@@ -15,7 +17,7 @@ export function command(): Command {
     name: "status",
     description: "Shows the cluster that `start` or `docker compose up` runs from here.",
     examples: [
-      ["status", "each node's slot, role, leader and health"],
+      ["status", "each member's token, wallet, role, leader and health"],
       ["status --json | jq .nodes[].status.role", "for programs"],
     ],
     ends: ["every node serves", "one does not, or nothing runs"],
@@ -35,10 +37,19 @@ export async function main(args: readonly string[]): Promise<Result> {
   // A cluster that is starting has no contracts yet.
   const contracts = await cluster.contracts().catch(() => ({}));
   const troubles = longTroubles(observation);
+  const responding = observation.nodes.filter((node) => node.status !== null);
+  const identities = await fetchIdentities(responding.map(({ url }) => url));
+  const nodes = observation.nodes.map((node) => {
+    const { tokenId = null, wallet = null } = identities.get(node.url) ?? {};
+    return { ...node, name: nodeName(node.number), tokenId, wallet };
+  });
   const text = [
-    tableOf(observation, null),
-    ...columns(Object.entries(contracts)).map((row) => `  ${row}`),
+    statusTable(observation, identities),
+    "",
+    ...columns([["chain", chainText(observation)], ...Object.entries(contracts)]).map(
+      (row) => `  ${row}`,
+    ),
     ...(troubles.length === 0 ? [] : ["", ...troubles]),
   ].join("\n");
-  return { exitCode, document: { ...observation, ...contracts }, text };
+  return { exitCode, document: { ...observation, nodes, ...contracts }, text };
 }

@@ -1,4 +1,4 @@
-/** How long this process has run, in the format of progress lines. */
-export function elapsed(): string {
-  return `[${(performance.now() / 1_000).toFixed(1).padStart(4)} s]`;
+/** A duration in the format of progress lines; by default, how long this process has run. */
+export function elapsed(durationMs = performance.now()): string {
+  return `[${(durationMs / 1_000).toFixed(1).padStart(4)} s]`;
 }

@@ -1,7 +1,7 @@
 /** The state of a cluster as seen from outside, at one moment. */
 import type { Mark } from "./cluster/control/words.ts";
 import { type NodeStatus, statusAt } from "./cluster/members/status.ts";
-import { serves, whyNotServing } from "./cluster/node.ts";
+import { checkHealth } from "./cluster/node.ts";
 
 export type ObservedNode = {
   readonly number: number;
@@ -26,13 +26,28 @@ export type Observation = {
 export const agentlessMark: Mark = { text: "no guest agent", hampers: true };
 export const cutOffMark: Mark = { text: "cut off", hampers: true };
 
-/** A paused node accepts connections but never answers, so it is not asked. */
+/** The timeout of the second request to a node that missed the first. */
+const secondTimeoutMs = 5_000;
+
+/**
+ * A running node counts as unreachable only after it has missed two requests. A paused node accepts connections but
+ * never answers, so it is not asked.
+ */
 export async function observeNode(
   seen: Omit<ObservedNode, "status" | "trouble">,
 ): Promise<ObservedNode> {
   if (seen.process !== "runs") return { ...seen, status: null, trouble: seen.process };
-  const [status, serving] = await Promise.all([statusAt(seen.url), serves(seen.url)]);
-  return { ...seen, status, trouble: serving ? null : await whyNotServing(seen.url) };
+  const { url } = seen;
+  const [status, { trouble }] = await Promise.all([
+    statusAt(url).then((first) => first ?? statusAt(url, secondTimeoutMs)),
+    checkHealth(url).then((first) => (first.responded ? first : checkHealth(url, secondTimeoutMs))),
+  ]);
+  return { ...seen, status, trouble };
+}
+
+/** Whether a fault on the node may keep it from serving. */
+export function isHampered({ marks }: ObservedNode): boolean {
+  return marks.some(({ hampers }) => hampers);
 }
 
 /** The leader of the newest term, by its own account; `null`: nobody leads. */
@@ -48,7 +63,6 @@ export function numbersThat(
   return nodes.filter((node) => node.process === process).map(({ number }) => number);
 }
 
-/** A node that was in trouble before need not recover after another fault. */
 export function numbersThatServe({ nodes }: Observation): readonly number[] {
   return nodes.filter(({ trouble }) => trouble === null).map(({ number }) => number);
 }

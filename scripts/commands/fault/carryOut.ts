@@ -54,7 +54,7 @@ export async function carryOut(action: Action, scene: Scene): Promise<Expected> 
       return asBefore(before);
     case "start-agents":
       if (await cluster.agents.bringBack()) return asBefore(before);
-      throw new ChangeError("every guest agent is there already");
+      throw new ChangeError("all guest agents are already running");
     case "heal":
       await heal(scene);
       return everybody(before);
@@ -184,7 +184,7 @@ async function untilHeard(
 async function handOver({ to }: Of<"handover">, scene: Scene): Promise<number> {
   const { cluster, before, say } = scene;
   const leader = leaderIn(before.nodes);
-  if (leader === null) throw new ChangeError("nobody leads now, hence nobody can hand over");
+  if (leader === null) throw new ChangeError("the cluster has no leader that could hand over");
   const [number] = resolveTargets([to], before);
   const successor = before.nodes.find((node) => node.number === number);
   const name = nodeName(leader.number);
@@ -209,7 +209,7 @@ async function takeBack({ how, blocks }: Of<"take-back">, scene: Scene): Promise
         "after all had ended; try again once there are later ones, as after a hand-over",
     );
   }
-  const note = taken < blocks ? ", for those before made the members" : "";
+  const note = taken < blocks ? ", because the earlier ones registered the members" : "";
   scene.say(`chain: ${taken} of ${blocks} blocks taken back (${how})${note}`);
 }
 

@@ -28,22 +28,22 @@ type Parsed = Pick<FaultOptions, "dataDir" | "wait" | "timeout"> & { readonly co
 const timeoutSecondsMax = 3_600;
 
 const notes = `
-A target is leader, follower, a number such as 2, or all; several may be named where it says so.
-Each command prints the cluster before and after, once the cluster has reacted.
-Where nothing runs on .cluster, it is the compose project that \`docker compose up\` runs from here.
+A target is leader, follower, a node such as node2 or 2, or all; some commands take several.
+Each command waits until the cluster has reacted, and prints its state and any election that took place.
+If no cluster is running in .cluster, it uses the one that \`docker compose up\` runs from here.
 `;
 
 const examples = [
   ["fault kill leader", "another node takes over"],
   ["fault heal", "undoes all faults"],
-  ["fault pause 2", "node2 stands still"],
-  ["fault resume", "and goes on"],
+  ["fault pause 2", "freezes node2"],
+  ["fault resume", "unfreezes it"],
   ["fault save 3", "keep node3's disk, let it go on,"],
   ["fault rollback 3", "and put it back to that moment"],
-  ["fault handover 2", "node2 leads by the leader's own call"],
+  ["fault handover 2", "the leader hands over to node2"],
   ["fault chain delay 12", "a block every 12 s"],
-  ["fault chain reorg 3", "other blocks in the place of the last three"],
-  ["fault agent stop 1", "node1's guest agent is away"],
+  ["fault chain reorg 3", "replaces the last three blocks"],
+  ["fault agent stop 1", "makes node1's guest agent unreachable"],
   ["start --faults", "on Linux, for the following:"],
   ["fault partition leader", "the others elect another one"],
   ["fault partition 1 --one-way", "node1 hears the others, and is not heard"],

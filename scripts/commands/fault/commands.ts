@@ -13,13 +13,13 @@ const blockTimeSecondsMax = 3_600;
 
 const nodeActs: readonly (readonly [act: NodeAct, about: string])[] = [
   ["kill", "end it by SIGKILL; it stays down until it is restarted"],
-  ["pause", "stop it by SIGSTOP, as a machine that stands still"],
-  ["resume", "let it go on by SIGCONT (default: all that are paused)"],
+  ["pause", "freeze it with SIGSTOP"],
+  ["resume", "unfreeze it with SIGCONT (default: all that are paused)"],
   ["restart", "kill it if it runs, and start it on the same disk"],
   ["wipe", "restart it with an empty disk"],
   ["save", "keep a copy of its disk, for a rollback later"],
   ["rollback", "restart it with the copy that was saved"],
-  ["clone", "a second process of it beside it, on a copy of its disk"],
+  ["clone", "start a second process of it, on a copy of its disk"],
 ];
 
 export function addNodeCommands(command: Command, decide: Decide): void {
@@ -119,14 +119,17 @@ function collectTargets(text: string, earlier: readonly Target[] | undefined): r
 }
 
 export function addChainCommands(command: Command, decide: Decide): void {
-  const chain = command.command("chain").description("the chain").helpCommand(false);
+  const chain = command
+    .command("chain")
+    .description("stop, delay or reorganise the chain")
+    .helpCommand(false);
   chain
     .command("stop")
-    .description("it answers nobody; its state stays")
+    .description("stop the chain, and keep its state")
     .action(() => decide({ kind: "chain", act: "stop" }));
   chain
     .command("start")
-    .description("it goes on from there")
+    .description("start it again from that state")
     .action(() => decide({ kind: "chain", act: "start" }));
   chain
     .command("delay")
@@ -148,17 +151,20 @@ export function addChainCommands(command: Command, decide: Decide): void {
 }
 
 export function addOtherCommands(command: Command, decide: Decide): void {
-  const agent = command.command("agent").description("the guest agents").helpCommand(false);
+  const agent = command
+    .command("agent")
+    .description("stop or start guest agents")
+    .helpCommand(false);
   agent
     .command("stop")
-    .description("their process is killed, or only these nodes' sockets are away")
+    .description("kill all guest agents, or hide only these nodes' sockets")
     .addArgument(targetsArgument(true))
     .action((targets: readonly Target[] | undefined) =>
       decide({ kind: "stop-agents", targets: targets ?? [] }),
     );
   agent
     .command("start")
-    .description("all are there again")
+    .description("restore all guest agents")
     .action(() => decide({ kind: "start-agents" }));
   command
     .command("handover")

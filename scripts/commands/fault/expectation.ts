@@ -3,6 +3,7 @@ import { quorumSize } from "../../../node/src/consensus/state/quorum.ts";
 import { isLive } from "../../testbed/cluster/members/status.ts";
 import { nodeName } from "../../testbed/cluster/node.ts";
 import {
+  isHampered,
   leaderIn,
   numbersThat,
   numbersThatServe,
@@ -14,7 +15,7 @@ import type { Expected } from "./reaction.ts";
 
 /** The nodes that serve now go on to. */
 export function asBefore(before: Observation): Expected {
-  return oneSide(numbersThatServe(before));
+  return oneSide(expectedToServe(before));
 }
 
 /** All running nodes serve. */
@@ -39,8 +40,19 @@ export function whateverBecomesOf(struck: readonly number[], before: Observation
 }
 
 function ofTheOthers(struck: readonly number[], before: Observation): Expected {
-  const others = without(struck, numbersThatServe(before));
+  const others = without(struck, expectedToServe(before));
   return awaitsElection(others, before) ? nobodyOf(others, noElection) : oneSide(others);
+}
+
+/**
+ * The nodes that serve, and live members that only lag behind them: such a member still votes. Other nodes that were
+ * in trouble before need not recover after another fault.
+ */
+function expectedToServe(before: Observation): readonly number[] {
+  if (numbersThatServe(before).length === 0) return [];
+  return before.nodes
+    .filter((node) => node.trouble === null || (isLive(node.status) && !isHampered(node)))
+    .map(({ number }) => number);
 }
 
 /** @param struck reach only each other; if `oneWay`, they hear the others but are not heard */
@@ -67,15 +79,12 @@ export function afterPartition(
  * @param ends the ends of the new cuts; those of earlier ones are marked
  */
 export function afterCuts(ends: readonly number[], before: Observation): Expected {
-  const marked = before.nodes
-    .filter(({ marks }) => marks.some(({ hampers }) => hampers))
-    .map(({ number }) => number);
+  const marked = before.nodes.filter(isHampered).map(({ number }) => number);
   return whateverBecomesOf([...new Set([...ends, ...marked])], before);
 }
 
 const noElection =
-  "no service is expected: the chain is away, and elections are votes on it; `chain start` brings " +
-  "it back";
+  "no service is expected: the chain is down, and an election needs it; `fault chain start` starts it";
 
 /**
  * @param sides groups of running nodes that reach each other
@@ -85,7 +94,7 @@ function tooFew(sides: readonly (readonly number[])[], { nodes }: Observation): 
   const most = Math.max(...sides.map((side) => side.length));
   if (most * 2 > nodes.length) return null;
   const needed = `it takes ${quorumSize(nodes.length)} of ${nodes.length} members`;
-  return `no service is expected: ${needed}, running together: ${most}; \`heal\` mends that`;
+  return `no service is expected: ${needed}, running together: ${most}; \`fault heal\` restores the others`;
 }
 
 /** Whether a side is without its leader while nobody can be elected. */
@@ -152,7 +161,7 @@ function oneSide(numbers: readonly number[]): Expected {
 function hampered({ nodes }: Observation, starting: readonly number[] = []): readonly number[] {
   return nodes
     .filter(({ number, trouble }) => trouble !== null || starting.includes(number))
-    .filter(({ marks }) => marks.some(({ hampers }) => hampers))
+    .filter(isHampered)
     .map(({ number }) => number);
 }
 

@@ -3,46 +3,79 @@ import { exitCodes, type Result } from "../../lib/command.ts";
 import { elapsed } from "../../lib/elapsed.ts";
 import { say } from "../../lib/terminal.ts";
 import { becomes } from "../../lib/wait.ts";
+import type { Breakable } from "../../testbed/breakable.ts";
 import { type Observation, observeNode } from "../../testbed/observation.ts";
+import type { Action } from "./action.ts";
 import { carryOut } from "./carryOut.ts";
 import { parseFaultOptions } from "./cli.ts";
+import { collectElection, formatStep, watchForNewLeader } from "./election.ts";
 import { openCluster } from "./open.ts";
-import { missingIn, outdatedIn } from "./reaction.ts";
-import { tableOf } from "./table.ts";
+import { type Expected, missingIn, outdatedIn } from "./reaction.ts";
+import { observeStartingState } from "./startingState.ts";
+import { comparisonTable, memberTable } from "./table.ts";
 
 export async function main(args: readonly string[]): Promise<Result> {
   const options = parseFaultOptions(args);
   const { action, wait, timeout } = options;
   const steps: string[] = [];
+  // All printed times count from the start of the fault.
+  let faultMs = Date.now();
+  const timed = (line: string) => `${elapsed(Date.now() - faultMs)} ${line}`;
   const tell = (line: string) => {
     steps.push(line);
     say(timed(line));
   };
   const cluster = await openCluster(options, tell);
-  const before = await cluster.look();
-  const startedMs = performance.now();
+  // `heal` expects a broken cluster, and should not wait for it to recover.
+  const before = await (action.kind === "heal"
+    ? cluster.look()
+    : observeStartingState(cluster.look));
+  faultMs = Date.now();
   const expected = await carryOut(action, { cluster, before, say: tell });
   const { note } = expected;
   if (note !== null) say(timed(note));
-  async function missingFrom(seen: Observation): Promise<string | null> {
-    const missing = missingIn(seen, expected);
-    if (missing !== null || action.kind !== "take-back") return missing;
-    return outdatedIn(seen, (await cluster.chain.mandates()).at(-1) ?? 0);
+  const fault = { fault: action, steps, note, before };
+  if (!wait) {
+    const after = await cluster.look();
+    const text = `\n${comparisonTable(before, after)}\n`;
+    return { exitCode: exitCodes.done, document: { ...fault, after }, text };
   }
-  const { after, missing } = wait
-    ? await reaction(cluster.look, missingFrom, timeout * 1_000)
-    : { after: await cluster.look(), missing: null };
-  const seen = { fault: action, steps, note, before, after };
-  const text = `\n${tableOf(before, after)}\n`;
+
+  const watching = new AbortController();
+  const newLeader = watchForNewLeader(before, faultMs, watching.signal);
+  const { after, missing } = await reaction(
+    cluster.look,
+    (seen) => findMissing(seen, { action, expected, cluster }),
+    timeout * 1_000,
+  ).finally(() => watching.abort());
+  const settledMs = Date.now() - faultMs;
+  const serving = await newLeader;
+  const election = await collectElection(after, faultMs, serving);
+  const document = { ...fault, after, election };
+  // The steps of an election already show what has changed.
+  const table = serving === null ? comparisonTable(before, after) : memberTable(after);
+  const text = [...election.map(formatStep), "", table, ""].join("\n");
   if (missing !== null) {
     const error = `the cluster has not settled after ${timeout} s: ${missing}`;
-    return { exitCode: exitCodes.notDone, document: { ...seen, error }, text };
+    return { exitCode: exitCodes.notDone, document: { ...document, error }, text };
   }
-  const exitCode = exitCodes.done;
-  if (!wait) return { exitCode, document: seen, text };
-  const settledMs = Math.round(performance.now() - startedMs);
-  const settled = timed(`settled ${(settledMs / 1_000).toFixed(1)} s after`);
-  return { exitCode, document: { ...seen, settledMs }, text: `${text}\n${settled}` };
+  const settled = `settled ${(settledMs / 1_000).toFixed(1)} s after`;
+  return {
+    exitCode: exitCodes.done,
+    document: { ...document, settledMs },
+    text: `${text}\n${settled}`,
+  };
+}
+
+type Goal = { readonly action: Action; readonly expected: Expected; readonly cluster: Breakable };
+
+async function findMissing(
+  seen: Observation,
+  { action, expected, cluster }: Goal,
+): Promise<string | null> {
+  const missing = missingIn(seen, expected);
+  if (missing !== null || action.kind !== "take-back") return missing;
+  return outdatedIn(seen, (await cluster.chain.mandates()).at(-1) ?? 0);
 }
 
 /** A look at containers starts four programs. Between two looks only the nodes are asked, until they seem settled. */
@@ -68,8 +101,4 @@ async function reaction(
     return missing === null;
   }, timeoutMs);
   return { after, missing };
-}
-
-function timed(line: string): string {
-  return `${elapsed()} ${line}`;
 }

@@ -1,6 +1,11 @@
 /** Whether a cluster has adapted to a fault. */
 import { nodeName } from "../../testbed/cluster/node.ts";
-import { leaderIn, type Observation, type ObservedNode } from "../../testbed/observation.ts";
+import {
+  isHampered,
+  leaderIn,
+  type Observation,
+  type ObservedNode,
+} from "../../testbed/observation.ts";
 
 /** The state that a cluster should reach. */
 export type Expected = {
@@ -25,7 +30,19 @@ export function missingIn(
   expected: Omit<Expected, "note">,
 ): string | null {
   const { sides, doubtful, leader } = expected;
-  const missing = sides.flatMap((side) => missingOn(side, doubtful, observation));
+  // A node that was counted out before the fault may have recovered since, and may complete a quorum.
+  const recovered = observation.nodes
+    .filter((node) => node.trouble === null && !isHampered(node))
+    .map(({ number }) => number)
+    .filter((number) => !sides.flat().includes(number));
+  const missing = sides.flatMap((side) => {
+    const isQuorum = (side.length + doubtful.length) * 2 > observation.nodes.length;
+    return missingOn(
+      side,
+      isQuorum || sides.length > 1 ? doubtful : [...doubtful, ...recovered],
+      observation,
+    );
+  });
   if (missing.length > 0) return missing.join("; ");
   if (leader === null || leaderIn(observation.nodes)?.number === leader) return null;
   return `${nodeName(leader)} does not lead yet`;

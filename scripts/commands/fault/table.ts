@@ -1,6 +1,7 @@
-/** Formats a cluster before and after a fault, one state below the other. */
+/** Formats the state of a cluster as a table. */
 import { printable } from "../../../node/src/runtime/lib/printable.ts";
 import { columns } from "../../lib/columns.ts";
+import type { Identity } from "../../testbed/cluster/members/identities.ts";
 import { nodeName } from "../../testbed/cluster/node.ts";
 import type { Observation, ObservedNode } from "../../testbed/observation.ts";
 
@@ -8,26 +9,48 @@ import type { Observation, ObservedNode } from "../../testbed/observation.ts";
 const troubleLengthMax = 70;
 /** Below it. */
 const fullTroubleLengthMax = 1_000;
-const headings = ["member", "process", "role", "term", "leader", "commit", "health"];
+const headings = ["process", "role", "term", "leader", "commit", "health"];
 
-/** @param after `null`: shows only the present state */
-export function tableOf(before: Observation, after: Observation | null): string {
-  const observations = after === null ? [before] : [before, after];
-  const moments = after === null ? ["now"] : ["before", "after"];
-  const rows = before.nodes.flatMap(({ number }) =>
-    observations.map((observation, at) => {
-      const node = observation.nodes.find((each) => each.number === number);
-      const cells = node === undefined ? ["has left"] : cellsOf(node, observation.nodes);
-      return [at === 0 ? nodeName(number) : "", moments[at] ?? "", ...cells];
-    }),
-  );
-  const chain = observations.map((observation, at) => [
-    at === 0 ? "chain" : "",
-    moments[at] ?? "",
-    observation.head === null ? "does not answer" : `block ${observation.head}`,
-  ]);
-  const table = columns([["", "", ...headings], ...rows]);
-  return [...table, "", ...columns(chain)].map((line) => `  ${line}`.trimEnd()).join("\n");
+/** Each member and the chain, before and after a fault. */
+export function comparisonTable(before: Observation, after: Observation): string {
+  const rows = before.nodes.flatMap((node) => {
+    const later = after.nodes.find(({ number }) => number === node.number);
+    return [
+      [nodeName(node.number), "before", ...cellsOf(node, before.nodes)],
+      ["", "after", ...(later === undefined ? ["has left"] : cellsOf(later, after.nodes))],
+    ];
+  });
+  const chain = [
+    ["chain", "before", chainText(before)],
+    ["", "after", chainText(after)],
+  ];
+  return indented([...columns([["member", "", ...headings], ...rows]), "", ...columns(chain)]);
+}
+
+/** One line per member. */
+export function memberTable({ nodes }: Observation): string {
+  const rows = nodes.map((node) => [nodeName(node.number), ...cellsOf(node, nodes)]);
+  return indented(columns([["member", ...headings], ...rows]));
+}
+
+/** One line per member, with its identity on the contract. @param identities by the members' URLs */
+export function statusTable(
+  { nodes }: Observation,
+  identities: ReadonlyMap<string, Identity>,
+): string {
+  const rows = nodes.map((node) => {
+    const { tokenId = "-", wallet = "-", slot = "-" } = identities.get(node.url) ?? {};
+    return [nodeName(node.number), tokenId, wallet, String(slot), ...cellsOf(node, nodes)];
+  });
+  return indented(columns([["member", "token", "wallet", "slot", ...headings], ...rows]));
+}
+
+export function chainText({ head }: Observation): string {
+  return head === null ? "does not answer" : `block ${head}`;
+}
+
+function indented(lines: readonly string[]): string {
+  return lines.map((line) => `  ${line}`.trimEnd()).join("\n");
 }
 
 /** Lines for what did not fit into the table: its end often says what to do. */
@@ -44,9 +67,7 @@ function cellsOf(node: ObservedNode, nodes: readonly ObservedNode[]): readonly s
   const done = marks.length === 0 ? "" : ` (${marks.map(({ text }) => text).join(", ")})`;
   const health = process === "runs" ? (trouble ?? "serves") : "-";
   const leader = nodes.find(({ url }) => url === status?.leader?.endpoint);
-  const slot = status?.node.slot ?? null;
   return [
-    slot === null ? "-" : `slot ${slot}`,
     process,
     status?.role ?? "-",
     String(status?.term ?? "-"),

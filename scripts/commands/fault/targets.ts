@@ -32,7 +32,8 @@ function resolve(target: Target, { nodes }: Observation): readonly number[] {
   if (target === "all") return numbers;
   if (target === "leader") {
     const leader = leaderIn(nodes);
-    if (leader === null) throw new ChangeError("nobody leads now; name a node by its number");
+    if (leader === null)
+      throw new ChangeError("the cluster has no leader; name a node, such as node2");
     return [leader.number];
   }
   if (target === "follower") {
@@ -40,7 +41,7 @@ function resolve(target: Target, { nodes }: Observation): readonly number[] {
     // A follower that has lost its leader is chosen only if there is no other.
     const follower = following.find(({ trouble }) => trouble === null) ?? following[0];
     if (follower === undefined) {
-      throw new ChangeError("nobody follows a leader now; name a node by its number");
+      throw new ChangeError("the cluster has no follower; name a node, such as node2");
     }
     return [follower.number];
   }

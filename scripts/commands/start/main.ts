@@ -10,7 +10,7 @@ import { membershipReader } from "../../testbed/chain/membership.ts";
 import type { Cluster } from "../../testbed/cluster/handle.ts";
 import { startCluster } from "../../testbed/cluster/launch.ts";
 import { layoutOf } from "../../testbed/cluster/layout.ts";
-import { statusAt } from "../../testbed/cluster/members/status.ts";
+import { fetchIdentities } from "../../testbed/cluster/members/identities.ts";
 import { stopCommand, whereText } from "../../testbed/cluster/plan.ts";
 import type { OpenLevers } from "../../testbed/network/levers.ts";
 import { foregroundOf, type Serving, startInBackground } from "./background.ts";
@@ -103,8 +103,8 @@ async function run(options: StartOptions, surroundings: Surroundings): Promise<b
     const owner = await ownerOf(cluster);
     const rpc = rpcEndpoint(cluster.rpcUrl, 0, askMs);
     const contracts = await findContracts(rpc, cluster.deployment.contract);
-    const slots = await slotsOf(cluster);
-    const details = { owner, ending, contracts, slots, asksWho: await asksWho(cluster) };
+    const identities = await fetchIdentities([urlOf(cluster)]);
+    const details = { owner, ending, contracts, identities, asksWho: await asksWho(cluster) };
     const document = { ...documentOf(cluster, contracts), owner };
     await serving({ document, text: overviewOf(cluster, details) });
     const clock = keepClockForJobs(cluster, rpc);
@@ -148,11 +148,6 @@ function ownerOf({ rpcUrl, deployment }: Cluster): Promise<string> {
 async function asksWho(cluster: Cluster): Promise<boolean> {
   const answer = await get(`${urlOf(cluster)}/counter?consistency=local`, askMs).catch(() => null);
   return answer?.status === unauthorized;
-}
-
-async function slotsOf({ nodes }: Cluster) {
-  const slots = nodes.map(async ({ url }) => [url, (await statusAt(url))?.node.slot] as const);
-  return new Map(await Promise.all(slots));
 }
 
 /** The URL of the first node. */

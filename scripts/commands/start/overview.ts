@@ -4,6 +4,7 @@ import { columns } from "../../lib/columns.ts";
 import type { Contracts } from "../../testbed/chain/contracts.ts";
 import type { Cluster, ClusterNode } from "../../testbed/cluster/handle.ts";
 import { attestationRoot } from "../../testbed/cluster/layout.ts";
+import type { Identity } from "../../testbed/cluster/members/identities.ts";
 import { host, pccsPortOf } from "../../testbed/cluster/ports.ts";
 import { readRecord } from "../../testbed/cluster/record.ts";
 
@@ -14,13 +15,13 @@ export type OverviewDetails = {
   readonly contracts: Contracts;
   /** Whether permissions are on. Then nobody may do anything without a token. */
   readonly asksWho: boolean;
-  /** The nodes' slots on the contract, by their URLs. */
-  readonly slots: ReadonlyMap<string, number | null | undefined>;
+  /** By the nodes' URLs. */
+  readonly identities: ReadonlyMap<string, Identity>;
 };
 
 export function overviewOf(
   cluster: Cluster,
-  { owner, ending, contracts, asksWho, slots }: OverviewDetails,
+  { owner, ending, contracts, asksWho, identities }: OverviewDetails,
 ): string {
   const { rpcUrl, deployment, layout } = cluster;
   const { SERVICES: services = "" } = process.env;
@@ -31,14 +32,16 @@ export function overviewOf(
   const row = (name: string, where: string) => [
     name,
     where,
+    identities.get(where)?.tokenId ?? "-",
+    identities.get(where)?.wallet ?? "-",
     pids.get(name) ?? "-",
     shorter(layout.log(name)),
   ];
   const rows = [
-    ["part", "where", "pid", "log"],
+    ["part", "where", "token", "wallet", "pid", "log"],
     row("chain", rpcUrl),
     row("simulator", `${nodes.length} sockets`),
-    ...nodes.map(({ name, url }) => row(name, `${url}  slot ${slots.get(url) ?? "-"}`)),
+    ...nodes.map(({ name, url }) => row(name, url)),
   ];
   return [
     "",

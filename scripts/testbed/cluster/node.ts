@@ -3,6 +3,7 @@ import { z } from "zod";
 import { compileCacheEnvironment } from "../../lib/compileCache.ts";
 import { reasonOf } from "../../lib/failure.ts";
 import { get } from "../../lib/get.ts";
+import { readJson } from "../../lib/readJson.ts";
 import type { Service } from "../../lib/supervisor.ts";
 import { attestationRoot, guestSocket, type Layout } from "./layout.ts";
 import { chainPortOf, host, nodePortsOf, pccsPortOf } from "./ports.ts";
@@ -99,17 +100,25 @@ export async function serves(url: string): Promise<boolean> {
   }
 }
 
-/** Why a node does not serve: its own words, if it answers. */
+/** Why a node does not serve, for a caller that has just seen it fail. */
 export async function whyNotServing(url: string): Promise<string> {
-  const problem = await ask(`${url}/health`);
-  if (typeof problem === "string") return problem;
-  return problemSchema.safeParse(problem.body).data?.detail ?? "serves by now";
+  return (await checkHealth(url)).trouble ?? "serves by now";
 }
 
-async function ask(url: string): Promise<{ readonly body: unknown } | string> {
+export type HealthCheck = {
+  readonly responded: boolean;
+  /** Why the node does not serve, in its own words if it responded; `null`: it serves. */
+  readonly trouble: string | null;
+};
+
+/** Takes the verdict and its reason from one response, so that they cannot contradict each other. */
+export async function checkHealth(url: string, timeoutMs = healthTimeoutMs): Promise<HealthCheck> {
   try {
-    return { body: JSON.parse((await get(url, healthTimeoutMs)).text) };
+    const { status, text } = await get(`${url}/health`, timeoutMs);
+    if (status === 200) return { responded: true, trouble: null };
+    const problem = readJson(text, problemSchema);
+    return { responded: true, trouble: problem.ok ? problem.value.detail : `status ${status}` };
   } catch (error) {
-    return `does not answer (${reasonOf(error)})`;
+    return { responded: false, trouble: `does not answer (${reasonOf(error)})` };
   }
 }

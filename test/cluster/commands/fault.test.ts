@@ -15,6 +15,8 @@ const urlOf = (number: number) => `http://127.0.0.1:${basePort + number - 1}`;
 test("a cluster bears each fault in turn, shows it, and counts on", async () => {
   const { place, fault, refused } = await startedPlace(basePort, "--faults");
   expect(await increment(urlOf(1))).toBe(1);
+  const { output: status } = await runScript("status", ["--data-dir", place.dataDir]);
+  expect(status.match(/^ {2}node(\d) +\1 +0x[0-9a-f]{40} /gm)).toHaveLength(3);
   const paused = await fault("pause", "leader");
   const second = leaderIn(paused);
   expect(paused.after.filter((row) => row.startsWith("after paused - - - - -"))).toHaveLength(1);
@@ -27,6 +29,11 @@ test("a cluster bears each fault in turn, shows it, and counts on", async () => 
   const others = cut.after.map((row, at) => (at === second - 1 ? "" : row));
   const third = leaderIn({ ...cut, after: others });
   expect(cut.after[second - 1]).not.toContain("serves");
+  for (const { output } of [paused, cut]) {
+    expect(output).toMatch(/^\[ *[\d.]+ s\] node\d: voted no confidence in node\d, with node\d/m);
+    expect(output).toMatch(/^\[ *[\d.]+ s\] node\d is the new leader: voted in by node.* 0x\w+$/m);
+    expect(output).toMatch(/^\[ *[\d.]+ s\] node\d: serves writes$/m);
+  }
   expect(await increment(urlOf(third))).toBe(4);
   await fault("heal");
   await fault("rollback", String(second));

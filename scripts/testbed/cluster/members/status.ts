@@ -2,7 +2,7 @@
 import { z } from "zod";
 import { get } from "../../../lib/get.ts";
 
-const timeoutMs = 1_000;
+const defaultTimeoutMs = 1_000;
 
 const statusSchema = z.object({
   /** `slot`: its slot on the contract; `null`: it is no member. */
@@ -24,8 +24,8 @@ const rowsSchema = z.array(z.object({ wallet: z.string(), lagEntries: z.number()
 export type NodeStatus = Readonly<z.infer<typeof statusSchema>>;
 
 /** @returns `null` if the node does not answer */
-export async function statusAt(url: string): Promise<NodeStatus | null> {
-  return statusSchema.safeParse(await answerOf(`${url}/status`)).data ?? null;
+export async function statusAt(url: string, timeoutMs?: number): Promise<NodeStatus | null> {
+  return statusSchema.safeParse(await answerOf(`${url}/status`, timeoutMs)).data ?? null;
 }
 
 /**
@@ -57,7 +57,7 @@ export function isLive(status: NodeStatus | null): status is NodeStatus {
   return status?.role === "leader" || status?.role === "follower";
 }
 
-async function answerOf(url: string): Promise<unknown> {
+async function answerOf(url: string, timeoutMs = defaultTimeoutMs): Promise<unknown> {
   try {
     return JSON.parse((await get(url, timeoutMs)).text);
   } catch {

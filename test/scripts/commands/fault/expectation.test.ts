@@ -9,7 +9,7 @@ import {
 } from "../../../../scripts/commands/fault/expectation.ts";
 import { missingIn } from "../../../../scripts/commands/fault/reaction.ts";
 import { agentlessMark, cutOffMark } from "../../../../scripts/testbed/observation.ts";
-import { down, following, wellObservation, withNode } from "./observations.ts";
+import { down, following, leading, wellObservation, withNode } from "./observations.ts";
 
 const paused = { ...down, process: "paused", trouble: "paused" } as const;
 const lonely = withNode(withNode(wellObservation, 1, down), 2, down);
@@ -74,23 +74,37 @@ test("where single links are cut, their ends may be served or not, and the other
   expect(afterCuts([1], cut)).toMatchObject({ sides: [[3]], doubtful: [1, 2] });
 });
 
-test("of those struck nothing is expected, nor of those in trouble before", () => {
-  const troubled = withNode(wellObservation, 3, {
-    trouble: "the leader was heard last 2000 ms ago",
-  });
-  expect(withoutThese([1], troubled)).toMatchObject({ sides: [[2]], doubtful: [] });
-  expect(whateverBecomesOf([1], troubled)).toMatchObject({ sides: [[2]], doubtful: [1] });
+test("nothing is expected of the targets, nor of nodes that were cut off or recovering before", () => {
+  const trouble = "no active leader is known";
+  const recovering = { ...following(1, 1), role: "recovering" } as const;
+  for (const change of [{ marks: [cutOffMark] }, { status: recovering }]) {
+    const troubled = withNode(wellObservation, 3, { trouble, ...change });
+    expect(withoutThese([1], troubled)).toMatchObject({ sides: [[2]], doubtful: [] });
+    expect(whateverBecomesOf([1], troubled)).toMatchObject({ sides: [[2]], doubtful: [1] });
+  }
+});
+
+test("a follower that only lagged before the leader's death is expected to elect another", () => {
+  const trouble = "the leader was heard last 2000 ms ago";
+  expect(withoutThese([1], withNode(wellObservation, 3, { trouble })).sides).toEqual([[2, 3]]);
+});
+
+test("a member that was counted out and has recovered completes the quorum", () => {
+  const before = withNode(wellObservation, 2, { status: null, trouble: "does not answer" });
+  const elected = withNode(withNode(wellObservation, 1, down), 3, { status: leading(3, 2) });
+  const after = withNode(elected, 2, { status: following(3, 2) });
+  expect(missingIn(after, withoutThese([1], before))).toBeNull();
 });
 
 test("while the chain is away nobody is elected: who loses the leader is expected to refuse", () => {
   const chainless = { ...wellObservation, head: null };
   expect(withoutThese([1], chainless).sides).toEqual([[2], [3]]);
-  expect(withoutThese([1], chainless).note).toContain("the chain is away");
+  expect(withoutThese([1], chainless).note).toContain("the chain is down");
   expect(withoutThese([2], chainless)).toMatchObject({ sides: [[1, 3]], note: null });
   expect(afterPartition([1], chainless, false).sides).toEqual([[1], [2], [3]]);
   expect(afterPartition([2], chainless, false)).toMatchObject({
     sides: [[2], [1, 3]],
-    note: expect.stringContaining("the chain is away"),
+    note: expect.stringContaining("the chain is down"),
   });
 });
 

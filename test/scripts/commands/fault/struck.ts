@@ -34,11 +34,10 @@ export async function startedPlace(basePort: number, ...more: readonly string[])
   return { place, fault, refused };
 }
 
-/** The rows without slots, because these depend on the order of registration. */
+/** The state of each node after the fault. The table of an election shows no other state. */
 export function rowsOf(output: string): readonly string[] {
-  const rows = output.match(/^ +after +(?:slot \d+|-) +(?:runs|paused|down) .*$/gm) ?? [];
-  const plain = rows.map((row) => row.replace(/ +/g, " ").trim());
-  return plain.map((row) => row.replace(/^after (?:slot \d+|-) /, "after "));
+  const rows = output.matchAll(/^ +(?:after|node\d+) +((?:runs|paused|down) .*)$/gm);
+  return [...rows].map(([, row = ""]) => `after ${row.replace(/ +/g, " ").trim()}`);
 }
 
 /** The number of the leader that was seen; 0 if there was none. */

@@ -28,9 +28,9 @@ test("of followers, one that serves is meant before one in trouble", () => {
 
 test("that nobody is meant is said", () => {
   const headless = withNode(wellObservation, 1, down);
-  expect(() => resolveTargets(["leader"], headless)).toThrow("nobody leads now");
+  expect(() => resolveTargets(["leader"], headless)).toThrow("the cluster has no leader");
   const lonely = withNode(withNode(wellObservation, 2, down), 3, down);
-  expect(() => resolveTargets(["follower"], lonely)).toThrow("nobody follows a leader now");
+  expect(() => resolveTargets(["follower"], lonely)).toThrow("the cluster has no follower");
   expect(() => resolveTargets([4], wellObservation)).toThrow(
     "node4 is unknown; expected one of node1, node2, node3",
   );

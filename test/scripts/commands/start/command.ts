@@ -14,7 +14,7 @@ import { readRecord } from "../../../../scripts/testbed/cluster/record.ts";
 import { program } from "../../../support/commandLine.ts";
 import { temporaryFolder } from "../../../support/folders.ts";
 
-export type Script = "start" | "stop" | "join" | "leave" | "fault" | "soak";
+export type Script = "start" | "stop" | "status" | "join" | "leave" | "fault" | "soak";
 export type Place = { readonly dataDir: string; readonly basePort: number };
 export type Running = {
   readonly process: ChildProcess;
