@@ -2,6 +2,7 @@
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { leaderIn, rowsOf, type Struck } from "../scripts/commands/fault/struck.ts";
 import { increment, runScript } from "../scripts/commands/start/command.ts";
+import { failureScripts, runFailureScript } from "../scripts/failures/run.ts";
 import { openProject, type Project } from "./project.ts";
 
 let project: Project;
@@ -63,7 +64,7 @@ test("without the chain nobody is elected, until it is back", async () => {
   expect(stopped.output).toMatch(/after +does not answer/);
   await count(stopped);
   const headless = await fault("kill", "leader");
-  expect(headless.output).toContain("the chain is away, and elections are votes on it");
+  expect(headless.output).toContain("the chain is down, and an election needs it");
   await count(await fault("chain", "start"));
   expect(isWell(await fault("heal"))).toBe(true);
 });
@@ -82,6 +83,13 @@ test("disks, clones, hand-overs and blocks are in a person's hands as well", asy
   expect(leaderIn(handed)).toBe(successor);
   await count(handed);
   expect((await fault("chain", "reorg", "1")).output).toContain("1 of 1 blocks taken back");
+});
+
+test.each(failureScripts)("the failure script %s passes", async (name) => {
+  const { code, output } = await runFailureScript(name, { COMPOSE_PROJECT_NAME: project.name });
+  expect(output).toContain(`Using Compose project ${project.name}.`);
+  expect(output).toMatch(/PASSED: every member reads \d+ = /);
+  expect(code).toBe(0);
 });
 
 test("what docker cannot do is refused with the reason", async () => {

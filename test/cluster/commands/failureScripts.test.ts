@@ -1,0 +1,75 @@
+/** The scripts in scripts/failures, against one cluster of a plain `npm start`. */
+import { execFileSync } from "node:child_process";
+import { writeFileSync } from "node:fs";
+import { delimiter, join } from "node:path";
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { findBasePort } from "../../../scripts/testbed/cluster/ports.ts";
+import { prints, runScript, startArgs } from "../../scripts/commands/start/command.ts";
+import {
+  failureScripts,
+  launchFailureScript,
+  runFailureScript,
+} from "../../scripts/failures/run.ts";
+import { sharedFolder, temporaryFolder } from "../../support/folders.ts";
+
+const dataDir = join(sharedFolder(), "data");
+const cluster = { DSTACK_CLUSTER_DATA_DIR: dataDir };
+
+beforeAll(async () => {
+  const place = { dataDir, basePort: await findBasePort(3) };
+  expect(await runScript("start", startArgs(place, "--detach"))).toMatchObject({ code: 0 });
+});
+
+afterAll(async () => {
+  await runScript("stop", ["--data-dir", dataDir]);
+});
+
+/** An environment whose `curl` runs these lines of shell first. `$curl` is the real one. */
+function withCurl(lines: string): Readonly<Record<string, string>> {
+  const folder = temporaryFolder();
+  const real = execFileSync("sh", ["-c", "command -v curl"], { encoding: "utf8" }).trim();
+  const script = `#!/bin/sh\ncurl='${real}'\n${lines}\nexec "$curl" "$@"\n`;
+  writeFileSync(join(folder, "curl"), script, { mode: 0o755 });
+  const { PATH } = process.env;
+  return { ...cluster, PATH: `${folder}${delimiter}${PATH}` };
+}
+
+test.each(failureScripts)("%s passes, and heals the cluster", async (name) => {
+  const { code, output } = await runFailureScript(name, cluster);
+  expect(output).toMatch(/All members are healthy\.\n.*\n.*PASSED: every member reads \d+ = /);
+  expect(output.includes("Freezing node")).toBe(name === "isolate-leader");
+  expect(code).toBe(0);
+});
+
+test("the check fails if an acknowledged increment is missing", async () => {
+  const dropsThird = 'case "$*" in *"Idempotency-Key: "*"-3 "*) exit 0 ;; esac';
+  const { code, output } = await runFailureScript("stop-chain", withCurl(dropsThird));
+  expect(output).toMatch(
+    /FAILED: node1 reads \d+, expected \d+: an acknowledged increment was lost/,
+  );
+  expect(code).toBe(1);
+});
+
+test("an interrupted script heals its fault, and exits with 1", async () => {
+  // The script finds no leader after the first, so it is still waiting when the signal comes.
+  const hidesSuccessor = `case "$*" in */status)
+    [ -e "$0.seen" ] && exit 7
+    "$curl" "$@" | grep '"role":"leader"' && touch "$0.seen"
+    exit ;;
+  esac`;
+  const running = launchFailureScript("kill-leader", withCurl(hidesSuccessor));
+  await prints(running, "Killing the leader");
+  const status = async () => (await runScript("status", ["--data-dir", dataDir])).output;
+  await expect.poll(status, { timeout: 60_000 }).toMatch(/ down /);
+  running.process.kill("SIGINT");
+  expect(await running.exited).toBe(1);
+  expect(running.output()).toMatch(/FAILED: interrupted\.\n.*Healing: start_node node\d\n$/);
+  expect(await status()).not.toMatch(/ down /);
+});
+
+test("without a cluster, a script says what to start", async () => {
+  const env = { DSTACK_CLUSTER_DATA_DIR: temporaryFolder() };
+  const { code, output } = await runFailureScript("restart-all", env);
+  expect(output).toMatch(/^FAILED: no cluster is running in .* Start one with `npm start`\.\n$/);
+  expect(code).toBe(1);
+});
