@@ -125,7 +125,7 @@ test("a release becomes three members that serve and pass verification", async (
   expect(third).toMatchObject({ code: 0, stdout: "Nothing is missing on the chain.\n" });
   expect(verified).toMatchObject({ code: 0, stderr: "" });
   expect(looked).toMatchObject({ code: 0, stderr: "" });
-  expect(looked.stdout).toMatch(/^(?:well {2}.*\n)+\nNothing is ill\.\n$/);
+  expect(looked.stdout).toMatch(/^(?:ok {2}.*\n)+\nAll checks passed\.\n$/);
 });
 
 test("no list gets shorter by what members run; they serve on", async () => {
@@ -151,7 +151,7 @@ test("no list gets shorter by what members run; they serve on", async () => {
   expect(await deploy(...lists)).toMatchObject({ code: 0, stderr: "" });
   await allServe(machines);
   const looked = await run("doctor", "--dir", deployment);
-  expect(looked.stdout).toMatch(/^well +node3 \(slot \d\): lists +the contract allows/m);
+  expect(looked.stdout).toMatch(/^ok +node3: lists +the contract allows/m);
 });
 
 /** Works only once the token's node has been removed. */
@@ -199,9 +199,9 @@ test("the doctor says what is ill in one line, and the remedy; with a node's env
   await appendFile(join(deployment, "app-compose.json"), "\n");
   const looked = await run("doctor", "--dir", deployment);
   expect(looked.code).toBe(1);
-  expect(looked.stdout.match(/^ill .*$/gm)).toEqual([
+  expect(looked.stdout.match(/^FAIL .*$/gm)).toEqual([
     expect.stringMatching(
-      /^ill {3}compose hash .* not allowed: .*; `dstack-cluster deploy` mends it$/,
+      /^FAIL {2}compose hash .* not allowed: .*; `dstack-cluster deploy` fixes it$/,
     ),
   ]);
   const inside = await runWith(machines?.environment ?? {}, "doctor", "--json");

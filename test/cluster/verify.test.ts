@@ -97,9 +97,7 @@ test("the command prints a line a member, and ends with 0", async () => {
     "dev",
   ]);
   expect(output).toMatch(/^root +"Simulated SGX Root CA": not Intel's, /m);
-  expect(
-    output.match(/^slot \d \(node\d\)(, leader)?: 0x[0-9a-f]{40} at http:.*: ok$/gm),
-  ).toHaveLength(3);
+  expect(output.match(/^node\d(, leader)?: 0x[0-9a-f]{40} at http:.*: ok$/gm)).toHaveLength(3);
   expect(output).toMatch(/\nVerified: all 3 members pass\.\n$/);
 });
 
@@ -200,7 +198,7 @@ test("a member that is down fails, and may be spared by who is content with a qu
   );
   expect(code).toBe(0);
   expect(output).toMatch(
-    /\nVerified by a quorum of 2: 2 of 3 members pass; slot \d \(node3\) does not answer\.$/,
+    /\nVerified by a quorum of 2: 2 of 3 members pass; node3 does not answer\.$/,
   );
 });
 

@@ -69,13 +69,9 @@ export type Deployment = Readonly<z.infer<typeof schema>>;
 
 export const fileNames = { deployment: "deployment.json", appCompose: "app-compose.json" } as const;
 
-/** The user's name for a member. A slot would follow from the order of registration. */
-export function memberName(
-  members: Deployment["members"],
-  { wallet, slot }: { readonly wallet: string; readonly slot: number },
-): string {
-  const found = Object.entries(members).find(([, known]) => known === wallet);
-  return found === undefined ? `slot ${slot}` : `${found[0]} (slot ${slot})`;
+/** The name under which the deployment lists a member, and has minted its token; `null` if it does not list it. */
+export function memberName(members: Deployment["members"], wallet: string): string | null {
+  return Object.entries(members).find(([, known]) => known === wallet)?.[0] ?? null;
 }
 
 /** @returns null if there is none. @throws Error if it cannot be read */

@@ -23,7 +23,10 @@ export async function runningMembers(
     ({ wallet, departing, revoked }) => !departing && !revoked && !lost.some((is) => is === wallet),
   );
   return await Promise.all(
-    staying.map(async (seat) => ({ name: memberName(names, seat), runs: await runOf(seat) })),
+    staying.map(async (seat) => ({
+      name: memberName(names, seat.wallet) ?? `token-${seat.tokenId}`,
+      runs: await runOf(seat),
+    })),
   );
 }
 

@@ -13,6 +13,7 @@ import { memberWord } from "../../../node/src/framework/memberWord.ts";
 import { templateHash } from "../../../node/src/services/deployments/member/containerConfig.ts";
 import { keptSpec } from "../../../node/src/services/deployments/spec.ts";
 import { reasonOf } from "../../lib/failure.ts";
+import type { NamesByWallet } from "../../lib/memberNames.ts";
 import { readJson } from "../../lib/readJson.ts";
 import { failed, ok, type StepTaken } from "../receipt/certificate.ts";
 import { verifyProof } from "../receipt/proof.ts";
@@ -20,8 +21,8 @@ import type { SavedRoster } from "../receipt/roster.ts";
 import type { ClusterOnChain } from "../verify/contract.ts";
 import type { Standards } from "../verify/evidence.ts";
 import { expectVouched } from "../verify/vouched.ts";
+import { memberName } from "./memberName.ts";
 import type { Cluster } from "./open.ts";
-import { memberName } from "./wait.ts";
 
 const quoted = z.object({ quote: z.string(), eventLog: z.string(), text: z.string() });
 const answer = z.object({
@@ -68,6 +69,7 @@ export type Held = {
   readonly cluster: ClusterOnChain;
   readonly standards: Standards;
   readonly roster: SavedRoster;
+  readonly names: NamesByWallet;
 };
 
 export async function examineDeployment(
@@ -132,10 +134,10 @@ type ExpectedRun = Held & {
 
 async function examineMember(
   report: MemberStatement,
-  { cluster, standards, ...expected }: ExpectedRun,
+  { cluster, standards, names, ...expected }: ExpectedRun,
 ): Promise<{ readonly steps: readonly StepTaken[]; readonly count: number }> {
   const member = cluster.members.find(({ id }) => id === report.member);
-  const step = memberName({ slot: member?.slot ?? null, member: report.member });
+  const step = memberName(report, names);
   const refused = (detail: string) => ({ steps: [failed(step, detail)], count: 0 });
   if ("problem" in report) return refused(report.problem);
   if (member === undefined) return refused("the contract does not list it");

@@ -1,10 +1,11 @@
 /** `deployment`: shows and changes what runs on a cluster's members. `run IMAGE` starts it. */
 import { RefusedError } from "../../../node/client/index.ts";
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
+import { readMemberNames } from "../../lib/memberNames.ts";
 import { stopRequested } from "../../lib/stopRequested.ts";
 import { complain, say } from "../../lib/terminal.ts";
 import { namedMembers } from "../../target/options.ts";
-import { tableOfSteps } from "../receipt/report.ts";
+import { tableOfSteps, withSignerNames } from "../receipt/report.ts";
 import { readRoster } from "../receipt/roster.ts";
 import { composedFor, placeOf, trustOf } from "../verify/place.ts";
 import { standardsAt } from "../verify/verify.ts";
@@ -93,7 +94,7 @@ async function dryRun(cluster: Cluster, task: Extract<Task, { given: unknown }>)
         body,
       });
       const head = requests.length > 1 ? `${name}\n` : "";
-      outputs.push({ document: plan, text: head + planText(plan) });
+      outputs.push({ document: plan, text: head + planText(plan, await cluster.names()) });
     }
   }
   const differs = task.kind === "diff" && requests.some(({ changes }) => changes?.length !== 0);
@@ -146,7 +147,7 @@ async function carryOut(where: Where, task: Task): Promise<CommandOutput> {
     }
     case "show": {
       const shown = await deploymentOf(cluster, task.name);
-      return { document: shown, text: textOf(shown) };
+      return { document: shown, text: textOf(shown, await cluster.names()) };
     }
     case "events":
       return eventsOf(cluster, task.name);
@@ -189,12 +190,13 @@ async function carryOut(where: Where, task: Task): Promise<CommandOutput> {
 async function waitFor(cluster: Cluster, name: string, timeout: number): Promise<CommandOutput> {
   const given = { timeoutMs: timeout * 1_000, say: complain };
   const { shown, problem } = await untilHealthy(cluster, name, given);
-  if (problem === null) return { document: shown, text: textOf(shown) };
+  const text = textOf(shown, await cluster.names());
+  if (problem === null) return { document: shown, text };
   const error = `${name}: ${problem}\n${adviceFor(shown)}`;
   return {
     exitCode: exitCodes.notDone,
     document: { error, deployment: shown },
-    text: textOf(shown),
+    text,
   };
 }
 
@@ -226,7 +228,8 @@ async function showEvidence(
     standardsAt(options, place, trustOf(options, composed)),
     readRoster(chain, place.contract),
   ]);
-  const steps = await examineDeployment(cluster, name, { ...held, roster });
+  const names = await readMemberNames(chain, place.contract, held.cluster);
+  const steps = await examineDeployment(cluster, name, { ...held, roster, names });
   const holds = steps.every(({ result }) => result !== "failed");
   const verdict = holds
     ? `As many containers of ${name} run as are wanted, with the image and the settings that are wanted.`
@@ -234,6 +237,6 @@ async function showEvidence(
   return {
     exitCode: holds ? exitCodes.done : exitCodes.notDone,
     document: { holds, steps },
-    text: [...tableOfSteps(steps), "", verdict].join("\n"),
+    text: [...tableOfSteps(withSignerNames(steps, names)), "", verdict].join("\n"),
   };
 }

@@ -9,6 +9,7 @@ import { findComposeCluster, findLocalCluster, findMembers } from "../../target/
 import { type MemberOptions, namedMembers } from "../../target/options.ts";
 import { type Key, sealFor } from "../job/seal.ts";
 import { domainAt, exchange } from "../work/market.ts";
+import { parseMemberNames } from "./memberName.ts";
 
 export type Where = MemberOptions & {
   readonly token?: string;
@@ -39,6 +40,8 @@ export async function openCluster(where: Where) {
   return {
     call,
     text,
+    /** The members' names. If they cannot be fetched, members are shown by their wallets. */
+    names: async () => parseMemberNames(await text("/members").catch(() => "")),
     /** Only members can open them, and only for that owner. @throws Error if no member vouches for the key */
     async seal(env: Env, owner: string): Promise<string> {
       const { contract, endpoint } = await chainOf(where);

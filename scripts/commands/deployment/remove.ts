@@ -1,8 +1,9 @@
 /** Removes deployments and volumes. A volume is deleted only if the command names it, or says `--volumes`. */
 import { setTimeout as pause } from "node:timers/promises";
 import { RefusedError } from "../../../node/client/index.ts";
+import { memberName } from "./memberName.ts";
 import type { Cluster } from "./open.ts";
-import { memberName, untilGone } from "./wait.ts";
+import { untilGone } from "./wait.ts";
 
 const lookMs = 500;
 
@@ -43,12 +44,13 @@ export async function removeVolumes(
     await cluster.call("DELETE /api/v1/deployments/:name/volumes/:id", asked);
   }
   const document = { name, removed: ids };
+  const names = await cluster.names();
   for (const beganMs = performance.now(); ; await pause(lookMs)) {
     const left = (await volumesOf(cluster, name)).filter(({ id }) => ids.includes(id));
     if (left.length === 0) return { document, text: `Removed: ${ids.join(", ")}.` };
     const machines = await cluster.call("GET /api/v1/machines");
     const isAway = (member: string) => machines.some((each) => each.member === member && each.lost);
-    const where = left.map((volume) => `${volume.id} at ${memberName(volume)}`).join(", ");
+    const where = left.map((volume) => `${volume.id} at ${memberName(volume, names)}`).join(", ");
     if (left.every(({ member }) => isAway(member))) {
       return { document, text: `Removed. Members delete these when they are back: ${where}.` };
     }

@@ -1,9 +1,11 @@
 /** Formats deployments for people. */
 
 import { columns } from "../../lib/columns.ts";
+import type { NamesByWallet } from "../../lib/memberNames.ts";
 import { shellWord } from "../../lib/shellWord.ts";
+import { memberName, type Named } from "./memberName.ts";
 import type { Cluster } from "./open.ts";
-import { isDone, memberName, type Named, type Replica, type Shown } from "./wait.ts";
+import { isDone, type Replica, type Shown } from "./wait.ts";
 
 export function listText(all: readonly Shown[]): string {
   if (all.length === 0) return "Nothing is to run.";
@@ -34,12 +36,12 @@ function healthyOf({ spec, generation, replicas }: Shown): string {
   ].join(", ");
 }
 
-export function textOf(shown: Shown): string {
+export function textOf(shown: Shown, names: NamesByWallet): string {
   const { name, spec, waiting, replicas } = shown;
   const rows = replicas.map((replica) => {
     const { id, restarts, urls, reason } = replica;
     const where = urls.map(({ url }) => url).join(" ");
-    return [id, memberName(replica), stateOf(replica, spec), `${restarts}`, reason ?? where];
+    return [id, memberName(replica, names), stateOf(replica, spec), `${restarts}`, reason ?? where];
   });
   const head = ["replica", "member", "state", "restarts", ""];
   return [
@@ -78,29 +80,34 @@ export function stateOf(replica: Replica, spec: Shown["spec"]): string {
   return exitCode === null ? shown : `${shown}, exit code ${exitCode}`;
 }
 
-export async function eventsOf({ call }: Cluster, name: string) {
+export async function eventsOf(cluster: Cluster, name: string) {
+  const { call } = cluster;
+  const names = await cluster.names();
   const events = await call("GET /api/v1/deployments/:name/events", { params: { name } });
   const machines = await call("GET /api/v1/machines");
-  const rows = events.map(({ atMs, replica, slot, member, state, text }) => {
+  const rows = events.map(({ atMs, replica, member, state, text }) => {
     const endpoint = machines.find((each) => each.member === member)?.endpoint ?? null;
-    const who = member === null ? "" : memberName({ slot, member, endpoint });
+    const who = member === null ? "" : memberName({ member, endpoint }, names);
     return [new Date(atMs).toISOString(), replica ?? "", who, state ?? "", text ?? ""];
   });
   return { document: { events }, text: columns(rows).join("\n") };
 }
 
 /** The replicas that would be started and stopped. */
-export function planText(plan: {
-  readonly start: readonly (Named & { readonly placement?: string })[];
-  readonly stop: readonly (Named & { readonly id: string })[];
-  readonly waiting: string | null;
-}): string {
+export function planText(
+  plan: {
+    readonly start: readonly (Named & { readonly placement?: string })[];
+    readonly stop: readonly (Named & { readonly id: string })[];
+    readonly waiting: string | null;
+  },
+  names: NamesByWallet,
+): string {
   const lines = [
     ...plan.start.map((replica) => {
       const why = replica.placement === undefined ? "" : `: ${replica.placement}`;
-      return `start one at ${memberName(replica)}${why}`;
+      return `start one at ${memberName(replica, names)}${why}`;
     }),
-    ...plan.stop.map((replica) => `stop ${replica.id} at ${memberName(replica)}`),
+    ...plan.stop.map((replica) => `stop ${replica.id} at ${memberName(replica, names)}`),
     ...(plan.waiting === null ? [] : [`waiting: ${plan.waiting}`]),
   ];
   return lines.length === 0 ? "Nothing would be started or stopped." : lines.join("\n");

@@ -3,13 +3,15 @@ import type { MemberStatus } from "../../../node/src/runtime/service.ts";
 import type { ReplicaUsage } from "../../../node/src/services/deployments/member/memberApi.ts";
 import { columns } from "../../lib/columns.ts";
 import { differences, diffLines } from "./diff.ts";
+import { memberName } from "./memberName.ts";
 import type { Cluster } from "./open.ts";
 import { imageOf, stateOf } from "./show.ts";
-import { memberName } from "./wait.ts";
 
 /** Every member of the contract, with its room and its containers. */
-export async function membersOf({ call, text }: Pick<Cluster, "call" | "text">) {
-  const [listed, machines, deployments] = await Promise.all([
+export async function membersOf(cluster: Pick<Cluster, "call" | "text" | "names">) {
+  const { call, text } = cluster;
+  const [names, listed, machines, deployments] = await Promise.all([
+    cluster.names(),
     text("/members").then((json) => JSON.parse(json) as readonly MemberStatus[]),
     call("GET /api/v1/machines"),
     call("GET /api/v1/deployments"),
@@ -21,10 +23,19 @@ export async function membersOf({ call, text }: Pick<Cluster, "call" | "text">) 
         .map((replica) => ({ deployment: name, id: replica.id, state: stateOf(replica, spec) })),
     );
     const machine = machines.find((each) => each.member === member) ?? null;
-    return { slot, member, endpoint, role, attestation, machine, containers };
+    return {
+      name: names.get(member) ?? null,
+      slot,
+      member,
+      endpoint,
+      role,
+      attestation,
+      machine,
+      containers,
+    };
   });
   const rows = members.map((each) => [
-    memberName(each),
+    memberName(each, names),
     each.role ?? "unknown",
     each.attestation,
     roomOf(each.machine),
@@ -82,25 +93,27 @@ export async function versionsOf({ call }: Pick<Cluster, "call">, name: string) 
   return { document: { versions }, text };
 }
 
-export async function volumesOf({ call }: Cluster) {
-  const volumes = await call("GET /api/v1/volumes");
+export async function volumesOf(cluster: Cluster) {
+  const names = await cluster.names();
+  const volumes = await cluster.call("GET /api/v1/volumes");
   const rows = volumes.map((volume) => {
     const { deployment, id, wanted, replica } = volume;
     const use = replica === null ? "unused" : `used by ${replica}`;
-    return [deployment, id, memberName(volume), wanted ? use : "to be deleted"];
+    return [deployment, id, memberName(volume, names), wanted ? use : "to be deleted"];
   });
   const table = columns([["deployment", "volume", "member", ""], ...rows]).join("\n");
   return { document: { volumes }, text: rows.length === 0 ? "There are no volumes." : table };
 }
 
-export async function statsOf({ text }: Cluster, name: string) {
+export async function statsOf(cluster: Cluster, name: string) {
+  const names = await cluster.names();
   const path = `/api/v1/deployments/${encodeURIComponent(name)}/usage`;
-  const replicas = JSON.parse(await text(path)) as readonly ReplicaUsage[];
+  const replicas = JSON.parse(await cluster.text(path)) as readonly ReplicaUsage[];
   const rows = replicas.map((replica) => {
     const { id, used, resources, problem } = replica;
     const share = (resource: keyof Amounts) =>
       `${used?.[resource] ?? "?"} of ${resources[resource]}`;
-    return [id, memberName(replica), share("cpu"), share("memoryMb"), problem ?? ""];
+    return [id, memberName(replica, names), share("cpu"), share("memoryMb"), problem ?? ""];
   });
   const head = ["replica", "member", "CPUs", "memory in MB", ""];
   return { document: { replicas }, text: columns([head, ...rows]).join("\n") };

@@ -1,11 +1,12 @@
 /** Waits until a deployment runs as requested, and reports progress. */
 import { setTimeout as pause } from "node:timers/promises";
 import { elapsed } from "../../lib/elapsed.ts";
+import type { NamesByWallet } from "../../lib/memberNames.ts";
+import { memberName } from "./memberName.ts";
 import type { Cluster } from "./open.ts";
 
 export type Shown = Awaited<ReturnType<typeof deploymentOf>>;
 export type Replica = Shown["replicas"][number];
-export type Named = Pick<Replica, "slot" | "member"> & { readonly endpoint?: string | null };
 
 /** @throws RefusedError if there is none */
 export const deploymentOf = ({ call }: Pick<Cluster, "call">, name: string) =>
@@ -23,27 +24,28 @@ const noEngine = "no member can: it has no container engine (DOCKER_SOCKET)";
 
 /** @returns the final state; `problem`: why it does not run as requested; null: it does */
 export async function untilHealthy(
-  cluster: Pick<Cluster, "call">,
+  cluster: Pick<Cluster, "call" | "names">,
   name: string,
   { timeoutMs, say }: { readonly timeoutMs: number; readonly say: (line: string) => void },
 ): Promise<{ readonly shown: Shown; readonly problem: string | null }> {
   const beganMs = performance.now();
+  const names = await cluster.names();
   let before: readonly string[] = [];
   let wellSinceMs: number | null = null;
   let why: string | null = null;
   for (;;) {
     const shown = await deploymentOf(cluster, name);
-    const lines = linesOf(shown);
+    const lines = linesOf(shown, names);
     for (const line of lines) if (!before.includes(line)) say(`${elapsed()} ${line}`);
     before = lines;
     // A replica that is being restarted gives no reason for a moment.
-    why = whyOf(shown) ?? why;
+    why = whyOf(shown, names) ?? why;
     const nowMs = performance.now();
     wellSinceMs = isAsWanted(shown) ? (wellSinceMs ?? nowMs) : null;
     const isSteady = shown.spec.health !== null || nowMs - (wellSinceMs ?? nowMs) >= steadyMs;
     if (wellSinceMs !== null && isSteady) return { shown, problem: null };
     const waitedMs = nowMs - beganMs;
-    const failure = failureOf(shown, waitedMs);
+    const failure = failureOf(shown, waitedMs, names);
     if (failure !== null) return { shown, problem: failure };
     if (waitedMs > timeoutMs) {
       const last = why ?? lines.at(-1) ?? "nothing is known of its replicas";
@@ -55,7 +57,7 @@ export async function untilHealthy(
 
 /** @throws Error naming the members where some of it is left */
 export async function untilGone(
-  { text }: Pick<Cluster, "text">,
+  { text, names }: Pick<Cluster, "text" | "names">,
   name: string,
   timeoutMs: number,
 ): Promise<void> {
@@ -66,7 +68,9 @@ export async function untilGone(
     const left = all.filter((replica) => replica.deployment === name && replica.state !== "lost");
     if (left.length === 0) return;
     if (performance.now() - beganMs > timeoutMs) {
-      throw new Error(`${name} is removed, and still ends: ${left.map(lineOf).join("; ")}`);
+      const known = await names();
+      const lines = left.map((replica) => lineOf(replica, known));
+      throw new Error(`${name} is removed, and still ends: ${lines.join("; ")}`);
     }
     await pause(lookMs);
   }
@@ -82,7 +86,10 @@ const isWell = (replica: Replica, spec: Shown["spec"]): boolean =>
   replica.state === "healthy" || isDone(replica, spec);
 
 /** Why it is not as wanted, if anybody has given a reason. */
-function whyOf({ spec, replicas, generation, waiting }: Shown): string | null {
+function whyOf(
+  { spec, replicas, generation, waiting }: Shown,
+  names: NamesByWallet,
+): string | null {
   const ailing = replicas.find(
     (replica) =>
       replica.wanted &&
@@ -90,7 +97,7 @@ function whyOf({ spec, replicas, generation, waiting }: Shown): string | null {
       replica.reason !== null &&
       !isWell(replica, spec),
   );
-  return ailing === undefined ? waiting : lineOf(ailing);
+  return ailing === undefined ? waiting : lineOf(ailing, names);
 }
 
 /** The replica ended well, and its policy does not restart it. */
@@ -104,6 +111,7 @@ export function isDone(
 function failureOf(
   { image, waiting, replicas, generation, spec }: Shown,
   waitedMs: number,
+  names: NamesByWallet,
 ): string | null {
   if (waiting === noEngine) return waiting;
   if (image === null && waiting !== null && waitedMs > resolvingMsMax) return waiting;
@@ -115,23 +123,16 @@ function failureOf(
       !isDone(replica, spec) &&
       (replica.restarts >= restartsMax || spec.policy.restart === "never"),
   );
-  return failed === undefined ? null : lineOf(failed);
+  return failed === undefined ? null : lineOf(failed, names);
 }
 
-const linesOf = ({ waiting, replicas }: Shown): readonly string[] => [
-  ...replicas.map(lineOf),
+const linesOf = ({ waiting, replicas }: Shown, names: NamesByWallet): readonly string[] => [
+  ...replicas.map((replica) => lineOf(replica, names)),
   ...(waiting === null ? [] : [`waiting: ${waiting}`]),
 ];
 
-function lineOf({ id, state, reason, ...rest }: Replica): string {
-  return `${id} at ${memberName(rest)}: ${reason === null ? state : `${state}, ${reason}`}`;
-}
-
-/** The member's slot, as elsewhere, or its wallet if it is no longer on the contract. Its address tells the machine. */
-export function memberName({ slot, member, endpoint }: Named): string {
-  const name = slot === null ? member : `slot ${slot}`;
-  const host = URL.parse(endpoint ?? "")?.host;
-  return host === undefined ? name : `${name} (${host})`;
+function lineOf({ id, state, reason, ...rest }: Replica, names: NamesByWallet): string {
+  return `${id} at ${memberName(rest, names)}: ${reason === null ? state : `${state}, ${reason}`}`;
 }
 
 /** The states of a replica whose container could not be made or started, if it has no exit code. */

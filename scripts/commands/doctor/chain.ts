@@ -101,7 +101,7 @@ async function agreement(
   const found = `${most.length} of ${seen.length} that answer agree, ${quorum} must`;
   if (most.length < quorum) {
     const remedy =
-      "mend or replace the others: nodes follow no change of leader or members until then";
+      "fix or replace the others: nodes follow no change of leader or members until then";
     return [ill(check, found, remedy), most];
   }
   if (most.length < seen.length || apart > lagMax) {

@@ -29,14 +29,14 @@ export function command(): Command {
   return newCommand({
     name: "doctor",
     description:
-      "Looks at all that a cluster depends on, a line for each, with a remedy where something is ill. " +
+      "Checks everything that a cluster depends on, and suggests a remedy for each failed check. " +
       "With a node's environment, as inside a CVM, it asks the guest agent and the container engine too.",
     examples: [
       ["doctor", "at the cluster that `deploy` keeps in deployment/, or else at the local one"],
       ["doctor --wait", "once Phala Cloud's KMS sees the last change"],
       ["doctor --json", "for programs"],
     ],
-    ends: ["nothing is ill", "something is"],
+    ends: ["no check failed", "a check failed"],
   })
     .option("--dir <folder>", "of the deployment", folder, "deployment")
     .addOption(dataDirOption("of the local cluster; DATABASE_URL names its database"))

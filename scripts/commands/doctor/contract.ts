@@ -5,7 +5,7 @@ import { kmsReader } from "../deploy/kms.ts";
 import { type Membership, readMembership } from "../deploy/membership.ts";
 import { type Diagnosis, ill, well } from "./diagnosis.ts";
 
-export const again = "`dstack-cluster deploy` mends it";
+export const again = "`dstack-cluster deploy` fixes it";
 
 export async function lookAtContract(
   rpc: Endpoint,
@@ -49,7 +49,7 @@ function devicesOf(wanted: readonly Bytes32[], membership: Membership): Diagnosi
   const lacking = wanted.length - devices.length;
   if (lacking === 0 && devices.length > 0) return well("devices", `${devices.length} allowed`);
   const found = devices.length === 0 ? "none is allowed" : `${lacking} are not allowed`;
-  return ill("devices", found, "`dstack-cluster deploy` with --device or --any-device mends it");
+  return ill("devices", found, "`dstack-cluster deploy` with --device or --any-device fixes it");
 }
 
 type KmsQuestions = {

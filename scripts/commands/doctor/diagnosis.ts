@@ -29,11 +29,19 @@ export async function orIll(
   return look.catch((error: unknown) => [ill(check, reasonOf(error), remedy)]);
 }
 
+const resultLabels = { well: "ok", doubtful: "warning", ill: "FAIL" } as const;
+
 export function diagnosesText(diagnoses: readonly Diagnosis[]): string {
   const rows = diagnoses.map(({ check, result, found, remedy }) => {
-    return [result, check, remedy === undefined ? found : `${found}; ${remedy}`];
+    return [resultLabels[result], check, remedy === undefined ? found : `${found}; ${remedy}`];
   });
-  const ill = diagnoses.filter(({ result }) => result === "ill").length;
-  const end = ill === 0 ? "Nothing is ill." : `${ill} of ${diagnoses.length} checks are ill.`;
-  return [...columns(rows), "", end].join("\n");
+  return [...columns(rows), "", summarize(diagnoses)].join("\n");
+}
+
+function summarize(diagnoses: readonly Diagnosis[]): string {
+  const count = (wanted: Diagnosis["result"]) =>
+    diagnoses.filter(({ result }) => result === wanted).length;
+  if (count("ill") > 0) return `${count("ill")} of ${diagnoses.length} checks failed.`;
+  if (count("doubtful") > 0) return `All checks passed, ${count("doubtful")} with a warning.`;
+  return "All checks passed.";
 }

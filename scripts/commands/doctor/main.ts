@@ -1,4 +1,4 @@
-/** Checks all that a cluster depends on, and says what is ill and how to mend it. */
+/** Checks all that a cluster depends on, and reports what fails and how to fix it. */
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { type Endpoint, rpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";

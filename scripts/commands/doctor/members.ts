@@ -10,6 +10,7 @@ import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import type { MemberRecord } from "../../../node/src/runtime/ports.ts";
 import { keyOfCertificate } from "../../../node/src/transport/identity.ts";
 import { reasonOf } from "../../lib/failure.ts";
+import { readMemberNames } from "../../lib/memberNames.ts";
 import { viemAt } from "../../lib/viem.ts";
 import { type Address, type Deployment, memberName } from "../deploy/deployment.ts";
 import { dailyGas } from "../deploy/gas.ts";
@@ -38,12 +39,14 @@ export async function lookAtMembers(
   rpc: Endpoint,
   { contract, names, anchorEveryMs, timeoutMs }: MembersOptions,
 ): Promise<readonly Diagnosis[]> {
-  const { members, pending } = await openContract([rpc], contract).read();
+  const cluster = await openContract([rpc], contract).read();
+  const { members, pending } = cluster;
+  const tokenNames = await readMemberNames(rpc, contract, cluster);
   const price = await viemAt(rpc).getGasPrice();
   const daily = price * dailyGas(anchorEveryMs);
   const looks = [...members, ...pending].map(async (member) => {
-    const { id: wallet, slot } = member;
-    const subject = { name: memberName(names, { wallet, slot }), member };
+    const { id: wallet } = member;
+    const subject = { name: memberName(names, wallet) ?? tokenNames.get(wallet) ?? wallet, member };
     return [
       gas(subject, await viemAt(rpc).getBalance({ address: wallet as Address }), daily),
       await lookAtClients(subject, timeoutMs),
@@ -91,7 +94,7 @@ export async function lookAtClients(
     return ill(
       check,
       `${endpoint} serves, but without ${away.join("; and without ")}`,
-      "mend that, and look again",
+      "fix that, and run `doctor` again",
     );
   }
   if (status.kind === "none") return ill(check, `${endpoint}${health.reason}`, ifUnreachable);
@@ -101,7 +104,7 @@ export async function lookAtClients(
     ...(health.reason.includes(attestation) ? [] : [attestation]),
   ];
   const found = [`${endpoint}${health.reason}`, ...others].join("; ");
-  return ill(check, found, "mend that, and look again");
+  return ill(check, found, "fix that, and run `doctor` again");
 }
 
 /** A member that runs what the contract does not list is removed before long. */
@@ -122,7 +125,7 @@ async function admission(
   const lacking = lackingFor(runs, lists);
   const check = `${name}: lists`;
   if (lacking.length === 0) return [well(check, "the contract allows what it runs")];
-  const remedy = `\`dstack-cluster deploy ${lacking.join(" ")}\` mends it`;
+  const remedy = `\`dstack-cluster deploy ${lacking.join(" ")}\` fixes it`;
   return [ill(check, "the contract does not allow what it runs: it is removed", remedy)];
 }
 
@@ -140,7 +143,7 @@ async function peer({ name, member }: Subject, timeoutMs: number): Promise<Diagn
     await once(socket, "secureConnect", { signal: AbortSignal.timeout(timeoutMs) });
     const isItself = keyOfCertificate(socket.getPeerX509Certificate()) === bootKey;
     if (isItself) return well(check, `${peerEndpoint} has its boot key`);
-    const remedy = "another machine is there, or it restarted just now: look again";
+    const remedy = "another machine is there, or it restarted just now: run `doctor` again";
     return ill(check, `${peerEndpoint} has another key than the contract names`, remedy);
   } catch (error) {
     return ill(check, `${peerEndpoint}: ${reasonOf(error)}`, unreachable);

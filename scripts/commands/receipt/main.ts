@@ -5,9 +5,11 @@ import { textOf } from "../../../node/src/textFile.ts";
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
 import { reasonOf } from "../../lib/failure.ts";
 import { readGivenText } from "../../lib/givenFile.ts";
+import { type NamesByWallet, readMemberNames } from "../../lib/memberNames.ts";
 import { findChain, findComposeCluster } from "../../target/find.ts";
 import { layoutOf } from "../../testbed/cluster/layout.ts";
 import { readRecord } from "../../testbed/cluster/record.ts";
+import { openContract } from "../verify/contract.ts";
 import { withStep } from "./certificate.ts";
 import { parseReceiptOptions, type ReceiptOptions } from "./cli.ts";
 import { askContract } from "./onChain.ts";
@@ -30,7 +32,21 @@ export async function main(args: readonly string[]): Promise<Result> {
       )
     : offline;
   const exitCode = verdict.holds ? exitCodes.done : exitCodes.notDone;
-  return { exitCode, document: documentOf(verdict), text: tableOf(verdict) };
+  const names = await signerNames(options, roster);
+  return { exitCode, document: documentOf(verdict), text: tableOf(verdict, names) };
+}
+
+/** A saved roster has no names, and is checked without the chain. The verdict does not depend on names. */
+async function signerNames(
+  options: ReceiptOptions,
+  { contract }: SavedRoster,
+): Promise<NamesByWallet> {
+  if (options.roster !== undefined) return new Map();
+  const rpc = await findChain(options, callTimeoutMs);
+  const cluster = await openContract([rpc], contract)
+    .read()
+    .catch(() => null);
+  return cluster === null ? new Map() : readMemberNames(rpc, contract, cluster);
 }
 
 async function readReceipt(file: string): Promise<string> {

@@ -4,6 +4,7 @@ import { contentOf as contentIn } from "../../../node/src/runtime/calls/logPage.
 import { printable } from "../../../node/src/runtime/lib/printable.ts";
 import type { Proof } from "../../../node/src/runtime/proofs/proof.ts";
 import { columns } from "../../lib/columns.ts";
+import type { NamesByWallet } from "../../lib/memberNames.ts";
 import type { StepTaken } from "./certificate.ts";
 import type { ProofVerdict } from "./proof.ts";
 import type { Verdict } from "./verify.ts";
@@ -22,18 +23,31 @@ export function contentOf({ index, term, timeMs: time, body }: Entry): EntryCont
   return { kind: body.kind, index, term, time, content: contentIn(body, () => true) };
 }
 
-export function tableOf(verdict: Verdict | ProofVerdict): string {
+export function tableOf(verdict: Verdict | ProofVerdict, names: NamesByWallet): string {
   const { steps, holds } = verdict;
   const failures = steps.filter(({ result }) => result === "failed").map(({ step }) => step);
   const name = "proof" in verdict ? "proof" : "receipt";
   return [
     ...sentencesOf(verdict),
-    ...tableOfSteps(steps),
+    ...tableOfSteps(withSignerNames(steps, names)),
     "",
     holds ? `The ${name} holds.` : `The ${name} does not hold: ${failures.join(", ")}.`,
   ]
     .map(printable)
     .join("\n");
+}
+
+/** Puts a member's name before its wallet, wherever a step mentions one. */
+export function withSignerNames(
+  steps: readonly StepTaken[],
+  names: NamesByWallet,
+): readonly StepTaken[] {
+  const named = (wallet: string) =>
+    names.has(wallet) ? `${names.get(wallet)} (${wallet})` : wallet;
+  return steps.map((step) => ({
+    ...step,
+    detail: step.detail.replace(/0x[0-9a-f]{40}\b/g, named),
+  }));
 }
 
 export function tableOfSteps(steps: readonly StepTaken[]): readonly string[] {

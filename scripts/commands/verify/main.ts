@@ -2,6 +2,7 @@
 import { printable } from "../../../node/src/runtime/lib/printable.ts";
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
 import { reasonOf, StartError } from "../../lib/failure.ts";
+import { readMemberNames } from "../../lib/memberNames.ts";
 import { parseVerifyOptions, type VerifyOptions } from "./cli.ts";
 import { composedFor, placeOf, trustOf } from "./place.ts";
 import { documentOf, isAccepted, type Report, tableOf } from "./report.ts";
@@ -12,13 +13,32 @@ import { verifyCluster } from "./verify.ts";
  * if the chain cannot say; 2 for bad usage.
  */
 export async function main(args: readonly string[]): Promise<Result> {
-  const report = await judge(parseVerifyOptions(args));
+  const report = await withMemberNames(await examineCluster(parseVerifyOptions(args)));
   const exitCode = isAccepted(report) ? exitCodes.done : exitCodes.notDone;
   return { exitCode, document: documentOf(report), text: tableOf(report) };
 }
 
-/** @throws UsageError; Error if the chain cannot say */
+/**
+ * For commands that mention members only when they refuse a cluster.
+ *
+ * @throws UsageError; Error if the chain cannot say
+ */
 export async function judge(options: VerifyOptions): Promise<Report> {
+  const report = await examineCluster(options);
+  return report.verdict.members.every(({ passes }) => passes) ? report : withMemberNames(report);
+}
+
+/** Names come from the chain, like everything else that is believed here. */
+async function withMemberNames(report: Report): Promise<Report> {
+  const { place, verdict } = report;
+  const [rpc] = place.endpoints;
+  if (rpc === undefined) return report;
+  const tokenNames = await readMemberNames(rpc, place.contract, verdict.cluster);
+  const nodeNames = new Map([...tokenNames, ...place.nodeNames]);
+  return { ...report, place: { ...place, nodeNames } };
+}
+
+async function examineCluster(options: VerifyOptions): Promise<Report> {
   try {
     const composed = await composedFor(options);
     const trust = trustOf(options, composed);

@@ -24,7 +24,7 @@ export type Place = {
   readonly pinned: boolean;
   /** The URL of the given node, if there is one. */
   readonly nodeUrl: string | null;
-  /** Names of a local cluster's nodes, by wallet. People know these names, and the contract only has slots. */
+  /** Members' names by wallet, as far as they are known. A local cluster's record has them. */
   readonly nodeNames: ReadonlyMap<string, string>;
 };
 

@@ -48,7 +48,8 @@ export function tableOf(report: Report): string {
     .join("\n");
 }
 
-function headOf({ verdict, place, trust, isVerbose }: Report): readonly string[] {
+function headOf(report: Report): readonly string[] {
+  const { verdict, place, trust, isVerbose } = report;
   const { cluster } = verdict;
   const { view, members, pending, block } = cluster;
   const leader = members.find(({ id }) => id === view.leader);
@@ -58,7 +59,10 @@ function headOf({ verdict, place, trust, isVerbose }: Report): readonly string[]
   const details = [
     ["code", cluster.codeHash],
     ["chain", `block ${block.number}, by ${place.endpoints.map(({ name }) => name).join(", ")}`],
-    ["mandate", `${view.mandate}, led by slot ${leader?.slot ?? "none"}; anchor: ${anchor}`],
+    [
+      "mandate",
+      `${view.mandate}, led by ${leader === undefined ? "nobody" : memberName(leader.id, report)}; anchor: ${anchor}`,
+    ],
   ];
   return columns([
     ["contract", `${cluster.contract} on chain ${cluster.chainId}${origin}`],
@@ -74,13 +78,11 @@ function rootText({ root, rootIsIntels }: Trust): string {
   return `${nameOf(root)}${whose} (SHA-256 ${fingerprint256.replaceAll(":", "").toLowerCase()})`;
 }
 
-function memberTable(
-  member: MemberVerdict,
-  { verdict, place, isVerbose }: Report,
-): readonly string[] {
+function memberTable(member: MemberVerdict, report: Report): readonly string[] {
+  const { verdict, isVerbose } = report;
   const { wallet, endpoint, answers, passes, findings } = member;
   const leads = verdict.cluster.view.leader === wallet ? ", leader" : "";
-  const title = `${memberName(member, place)}${leads}: ${wallet} at ${endpoint}: ${passes ? "ok" : "FAIL"}`;
+  const title = `${memberName(wallet, report)}${leads}: ${wallet} at ${endpoint}: ${passes ? "ok" : "FAIL"}`;
   const failures = findings.filter(({ result }) => result === "failed");
   if (!answers && !isVerbose) {
     const reasons = failures.map(({ actual }) => actual).join("; ");
@@ -90,13 +92,10 @@ function memberTable(
   return [title, ...columns(rowsOf(shown)).map((line) => `  ${line}`)];
 }
 
-/** The member's slot, with its node's name if that is known. */
-function memberName(
-  { slot, wallet }: Pick<MemberVerdict, "slot" | "wallet">,
-  { nodeNames }: Place,
-): string {
-  const name = nodeNames.get(wallet);
-  return name === undefined ? `slot ${slot}` : `slot ${slot} (${name})`;
+/** The name of the member's token, or the token's id if the name is not known. */
+function memberName(wallet: string, { verdict, place }: Report): string {
+  const tokenId = verdict.cluster.members.find(({ id }) => id === wallet)?.tokenId;
+  return place.nodeNames.get(wallet) ?? (tokenId === undefined ? wallet : `token-${tokenId}`);
 }
 
 function givenTable(given: NonNullable<Verdict["given"]>, report: Report): readonly string[] {
@@ -145,7 +144,7 @@ export function refusalOf(report: Report): string {
 function hintsOf(report: Report): readonly string[] {
   const { members, logs } = report.verdict;
   const behind = members.filter(({ wallet }) => logs.laggards.includes(wallet));
-  const names = behind.map((member) => memberName(member, report.place)).join(", ");
+  const names = behind.map((member) => memberName(member.wallet, report)).join(", ");
   return [
     ...rootHintsOf(report),
     ...(behind.length === 0 ? [] : [`Behind the others' checkpoints: ${names}.`]),
@@ -187,7 +186,7 @@ export function summaryOf(report: Report): string {
   const all = members.length;
   const failures = members
     .filter(({ passes }) => !passes)
-    .map((member) => `${memberName(member, report.place)} ${failureOf(member)}`);
+    .map((member) => `${memberName(member.wallet, report)} ${failureOf(member)}`);
   const reasons = [
     ...(cluster.view.mandate === 0 ? ["the contract's mandate 1 has not begun"] : []),
     ...failures,

@@ -55,7 +55,7 @@ function statusFindings(
   ].map((one) => findingOf("roster", one));
 }
 
-const leaderText = (slot: number, wallet: string): string => `slot ${slot}, ${wallet}`;
+const leaderText = (slot: number, wallet: string): string => `${wallet} (slot ${slot})`;
 
 function listed(answer: Fetched<MembersAnswer>, { members }: ClusterOnChain): Finding {
   const name = "members";

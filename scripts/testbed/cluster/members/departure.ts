@@ -134,7 +134,7 @@ async function whyStillMember(
   const needed = quorumSize(others.length);
   if (others.length - silent.length >= needed) return "waits for the leader to remove it";
   const names = new Map(record().nodes.map((node) => [node.wallet, nodeName(node.number)]));
-  const list = silent.map((seat) => names.get(seat.wallet) ?? `slot ${seat.slot}`).join(", ");
+  const list = silent.map((seat) => names.get(seat.wallet) ?? `token-${seat.tokenId}`).join(", ");
   return `waits until a quorum without it is live, ${needed} of ${others.length}; not live: ${list}`;
 }
 

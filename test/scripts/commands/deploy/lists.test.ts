@@ -16,7 +16,7 @@ const open: Lists = {
   restrictsOsImages: false,
   osImages: [],
 };
-const node1 = { name: "node1 (slot 0)", runs: run };
+const node1 = { name: "node1", runs: run };
 const losses = (change: Partial<Lists>) => lossesBy({ ...open, ...change }, open, [node1]);
 
 test.each<readonly [change: Partial<Lists>, expected: string]>([
@@ -25,7 +25,7 @@ test.each<readonly [change: Partial<Lists>, expected: string]>([
   [{ composeHashes: [hashOf("c2")] }, `--compose-hash ${hashOf("c1")}`],
 ])("%j would lose a member that runs something else", (change, expected) => {
   expect(losses(change)).toEqual([
-    `node1 (slot 0) would be removed for what it runs: expected ${expected} as well`,
+    `node1 would be removed for what it runs: expected ${expected} as well`,
   ]);
 });
 
@@ -36,10 +36,10 @@ test("lists that get longer, or keep what runs, lose nobody", () => {
 });
 
 test("a member that does not tell what it runs may be lost by a shorter list, and by no other", () => {
-  const silent = { name: "node2 (slot 1)", runs: { unknown: "no answer" } };
+  const silent = { name: "node2", runs: { unknown: "no answer" } };
   expect(lossesBy(open, open, [silent])).toEqual([]);
   expect(lossesBy({ ...open, composeHashes: [] }, open, [silent])).toEqual([
-    expect.stringMatching(/^node2 \(slot 1\) does not tell what it runs.*--despite-silence$/),
+    expect.stringMatching(/^node2 does not tell what it runs.*--despite-silence$/),
   ]);
 });
 

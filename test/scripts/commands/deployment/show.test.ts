@@ -2,6 +2,7 @@ import { expect, test } from "vitest";
 import { listText, textOf } from "../../../../scripts/commands/deployment/show.ts";
 import type { Shown } from "../../../../scripts/commands/deployment/wait.ts";
 
+const names = new Map([["0xa", "node2"]]);
 const own = { id: "9-0", slot: 1, member: "0xa", exitCode: null, restarts: 0, urls: [] };
 const well = { ...own, generation: 7, state: "healthy", reason: null };
 const old = { ...well, generation: 3 };
@@ -17,16 +18,16 @@ test.each([
   const its = { name: "web", generation: 7, image: "web:3", waiting: null, urls: [] };
   const shown = { ...its, spec, replicas } as unknown as Shown;
   expect(listText([shown])).toContain(`web   ${expected}  `);
-  expect(textOf(shown)).toContain(`healthy: ${expected}\n`);
+  expect(textOf(shown, names)).toContain(`healthy: ${expected}\n`);
 });
 
 test("one that has ended shows its exit code, and whether that is all there was to do", () => {
   const spec = { replicas: 2, image: "web:3", command: [], policy: { restart: "never" } };
-  const replicas = [done, { ...done, slot: null, exitCode: 3 }];
+  const replicas = [done, { ...done, member: "0xb", exitCode: 3 }];
   const its = { name: "web", generation: 7, image: "web:3", waiting: null, urls: [] };
-  const text = textOf({ ...its, spec, replicas } as unknown as Shown);
-  expect(text).toContain("9-0      slot 1  done, exit code 0    0\n");
-  expect(text).toMatch(/9-0 {6}0xa {5}exited, exit code 3 {2}0$/);
+  const text = textOf({ ...its, spec, replicas } as unknown as Shown, names);
+  expect(text).toContain("9-0      node2   done, exit code 0    0\n");
+  expect(text).toMatch(/9-0 {6}0xb {5}exited, exit code 3 {2}0$/);
 });
 
 test.each([
@@ -34,7 +35,7 @@ test.each([
   [{ command: ["anvil"] }, "runs: the image's entrypoint, if it has one, with anvil"],
 ])("what a replica runs is shown: %j", (spec, line) => {
   const shown = { name: "web", image: "web:3", waiting: null, replicas: [], spec };
-  expect(textOf(shown as unknown as Shown)).toContain(line);
+  expect(textOf(shown as unknown as Shown, names)).toContain(line);
 });
 
 test("fronts, the deployments that it uses, and the room of its volumes are shown", () => {
@@ -42,7 +43,7 @@ test("fronts, the deployments that it uses, and the room of its volumes are show
   const spec = { command: [], front: [{ at: 9_000, port: 80 }], uses: ["api"], volumes };
   const shown = { name: "web", image: "web:3", waiting: null, replicas: [], spec };
   expect(
-    textOf(shown as unknown as Shown)
+    textOf(shown as unknown as Shown, names)
       .split("\n")
       .slice(3),
   ).toEqual([

@@ -28,7 +28,7 @@ async function waitFor(timeoutMs: number, ...looks: readonly object[]) {
   const call = (async () => (left.length > 1 ? left.shift() : left[0])) as unknown;
   const said: string[] = [];
   const say = (line: string) => said.push(line.replace(/^\[.*\] /, ""));
-  const cluster = { call: call as Cluster["call"] };
+  const cluster = { call: call as Cluster["call"], names: async () => new Map([["0xa", "node2"]]) };
   const { problem } = await untilHealthy(cluster, "shop", { timeoutMs, say });
   return { problem, said };
 }
@@ -44,9 +44,9 @@ test("it tells each change once, and ends when all are healthy and none is an ol
   );
   expect(problem).toBeNull();
   expect(said).toEqual([
-    "3-0 at slot 1: healthy",
-    "9-0 at slot 1: starting",
-    "9-0 at slot 1: healthy",
+    "3-0 at node2: healthy",
+    "9-0 at node2: starting",
+    "9-0 at node2: healthy",
   ]);
 });
 
@@ -70,14 +70,14 @@ test("one that fails again and again is waited for no more, and says why", async
     { replicas: [exited] },
     { replicas: [{ ...exited, restarts: 3 }] },
   );
-  expect(problem).toBe("9-0 at slot 1: exited, it ended with 1: no such table");
+  expect(problem).toBe("9-0 at node2: exited, it ended with 1: no such table");
 });
 
 test.each([
   ["never", 0, null],
   ["on-failure", 0, null],
-  ["never", 1, "9-0 at slot 1: exited, no rows"],
-  ["never", null, "9-0 at slot 1: exited, no rows"],
+  ["never", 1, "9-0 at node2: exited, no rows"],
+  ["never", null, "9-0 at node2: exited, no rows"],
 ])(
   "with restart: %s, one that has ended with %j has this problem: %j",
   async (restart, exitCode, expected) => {
@@ -93,7 +93,7 @@ test("whose time is up has the reason of one that fails, whatever came after it 
   const { problem } = await waitFor(
     ...[1, { replicas: [failing, well] }, { replicas: [{ ...replica, state: "starting" }, well] }],
   );
-  const why = "9-0 at slot 1: unhealthy, port 80: no answer";
+  const why = "9-0 at node2: unhealthy, port 80: no answer";
   expect(problem).toBe(`it is not healthy after 0.001 s: ${why}`);
 });
 

@@ -10,7 +10,7 @@ import { temporaryFolder } from "../../../support/folders.ts";
 test("a folder without a cluster is ill, with the command that starts one", async () => {
   expect(await main(["--data-dir", temporaryFolder()])).toMatchObject({
     exitCode: 1,
-    text: expect.stringMatching(/^ill +local cluster +there is no cluster in .*start/),
+    text: expect.stringMatching(/^FAIL +local cluster +there is no cluster in .*start/),
   });
 });
 

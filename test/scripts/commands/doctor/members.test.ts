@@ -12,9 +12,9 @@ test("a member that answers 503 tells the whole reason, each once", async () => 
     const problem = { type: "about:blank", title: "node.unhealthy", status: 503, detail };
     response.end(JSON.stringify(url === "/health" ? problem : { waitingFor, attestation }));
   });
-  const looked = await lookAtClients({ name: "node3 (slot 1)", member: { endpoint } }, 2_000);
+  const looked = await lookAtClients({ name: "node3", member: { endpoint } }, 2_000);
   expect(looked).toMatchObject({
-    check: "node3 (slot 1): clients",
+    check: "node3: clients",
     result: "ill",
     found: `${endpoint}/health: status 503, ${detail}; ${attestation}`,
   });
@@ -22,6 +22,6 @@ test("a member that answers 503 tells the whole reason, each once", async () => 
 
 test("a member goes by the name that the deployment has for its wallet, not by its slot", () => {
   const members = { node1: `0x${"a1".repeat(20)}`, node3: `0x${"a3".repeat(20)}` } as const;
-  expect(memberName(members, { wallet: members.node3, slot: 1 })).toBe("node3 (slot 1)");
-  expect(memberName(members, { wallet: `0x${"a2".repeat(20)}`, slot: 2 })).toBe("slot 2");
+  expect(memberName(members, members.node3)).toBe("node3");
+  expect(memberName(members, `0x${"a2".repeat(20)}`)).toBeNull();
 });

@@ -76,18 +76,18 @@ test("a cluster whose members all pass is verified", () => {
   const report = reportOf();
   expect(isAccepted(report)).toBe(true);
   const lines = tableOf(report).split("\n");
-  expect(lines).toContain(`slot 1, leader: ${addressIn(1)} at http://10.0.0.2:8080: ok`);
+  expect(lines).toContain(`token-2, leader: ${addressIn(1)} at http://10.0.0.2:8080: ok`);
   expect(lines.at(-1)).toBe("Verified: all 3 members pass.");
   expect(tableOf(report)).toMatch(/^root +"Intel SGX Root CA" \(SHA-256 44a0196b2b99f889b8e149e9/m);
 });
 
 test("who passes takes one line, of who fails the failures are shown", () => {
   const lines = tableOf(reportOf({ members: withFailures(5) })).split("\n");
-  const from = lines.findIndex((line) => line.startsWith("slot "));
+  const from = lines.findIndex((line) => line.startsWith("token-"));
   expect(lines.slice(from, -1)).toEqual([
-    expect.stringMatching(/^slot 0: .* ok$/),
-    expect.stringMatching(/^slot 1, leader: .* ok$/),
-    expect.stringMatching(/^slot 5: .* FAIL$/),
+    expect.stringMatching(/^token-1: .* ok$/),
+    expect.stringMatching(/^token-2, leader: .* ok$/),
+    expect.stringMatching(/^token-6: .* FAIL$/),
     "  chain of trust    FAIL  expected a root, got another",
     "",
   ]);
@@ -103,19 +103,19 @@ test("of a member that does not answer the reason is shown, and no check", () =>
   expect(lines.slice(-3)).toEqual([
     "  does not answer: is it running? (/attestation: refused)",
     "",
-    "NOT verified: 2 of 3 members pass; slot 5 does not answer.",
+    "NOT verified: 2 of 3 members pass; token-6 does not answer.",
   ]);
 });
 
-test("a local cluster's members are named as its nodes are", () => {
+test("members are called by the names of their tokens", () => {
   const { place, ...report } = reportOf({ members: withFailures(5) });
   const nodeNames = new Map([
     [addressIn(1), "node3"],
     [addressIn(5), "node1"],
   ]);
   const named = { ...report, place: { ...place, nodeNames } };
-  expect(tableOf(named)).toMatch(/^slot 0: .*^slot 1 \(node3\), leader: .*^slot 5 \(node1\): /ms);
-  expect(tableOf(named)).toMatch(/; slot 5 \(node1\) fails at chain of trust\.$/);
+  expect(tableOf(named)).toMatch(/^token-1: .*^node3, leader: .*^node1: /ms);
+  expect(tableOf(named)).toMatch(/; node1 fails at chain of trust\.$/);
   expect(documentOf(named)).toMatchObject({
     members: [{ node: null }, { node: "node3" }, { node: "node1" }],
   });
@@ -133,7 +133,7 @@ test("a verbose table tells details where they tell something", () => {
 
 test("one member that fails is one too many, unless a quorum is enough", () => {
   const members = withFailures(5);
-  const failure = "2 of 3 members pass; slot 5 fails at chain of trust.";
+  const failure = "2 of 3 members pass; token-6 fails at chain of trust.";
   expect(isAccepted(reportOf({ members }))).toBe(false);
   expect(tableOf(reportOf({ members }))).toMatch(new RegExp(`NOT verified: ${failure}$`));
   expect(isAccepted(reportOf({ members }, true))).toBe(true);
@@ -180,7 +180,7 @@ test("the node that was asked about must pass, whoever else does", () => {
   const known = reportOf({ given: { ...member, endpoint } });
   expect(isAccepted(known)).toBe(true);
   expect(tableOf(known)).toContain(
-    `given, not the endpoint that the contract lists, slot 0: ${addressIn(0)} at ${endpoint}: ok`,
+    `given, not the endpoint that the contract lists, token-1: ${addressIn(0)} at ${endpoint}: ok`,
   );
   const failing = reportOf({ given: { ...member, endpoint, passes: false, findings: unsound } });
   expect(isAccepted(failing)).toBe(false);
@@ -229,7 +229,7 @@ test("it says what was not pinned, whose root it is not, and who is behind", () 
   expect(table).toMatch(
     /^Quotes lead to the root "Simulated SGX Root CA"\. If you mean to .* --root dev/m,
   );
-  expect(table).toContain("Behind the others' checkpoints: slot 5.");
+  expect(table).toContain("Behind the others' checkpoints: token-6.");
   const owned = tableOf({ ...report, place, trust: { ...trust, rootIsIntels: false } });
   expect(owned).toMatch(
     /^root +"Intel SGX Root CA": not Intel's, only as trustworthy as its source/m,
@@ -269,7 +269,7 @@ test("programs get all of it", () => {
   const document = JSON.parse(JSON.stringify(documentOf(reportOf({ members: withFailures(1) }))));
   expect(document).toMatchObject({
     verified: false,
-    summary: "NOT verified: 2 of 3 members pass; slot 1 fails at chain of trust.",
+    summary: "NOT verified: 2 of 3 members pass; token-2 fails at chain of trust.",
     contract: { address: onChain.contract, chainId: 31_337, pinned: true, block: { number: 9 } },
     root: { subject: expect.stringContaining(`CN=${own}`), isIntels: true },
     mandate: 2,

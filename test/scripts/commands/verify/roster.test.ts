@@ -22,7 +22,7 @@ test("a member that sees the cluster as the contract has it passes", () => {
     ["standing", "ok", "a member"],
     ["cluster", "ok", `contract ${onChain.contract} on chain ${onChain.chainId}`],
     ["mandate", "ok", "2"],
-    ["leader", "ok", `slot 1, ${addressIn(1)}`],
+    ["leader", "ok", `${addressIn(1)} (slot 1)`],
     ["members", "ok", "3 in slots 0, 1, 5"],
   ]);
 });

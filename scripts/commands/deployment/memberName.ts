@@ -1,0 +1,27 @@
+/** How `deployment` and `run` call a member. */
+import { z } from "zod";
+import type { NamesByWallet } from "../../lib/memberNames.ts";
+import { readJson } from "../../lib/readJson.ts";
+
+export type Named = { readonly member: string; readonly endpoint?: string | null };
+
+/** Members of earlier releases report no names. */
+const membersSchema = z.array(
+  z.object({ wallet: z.string(), tokenId: z.string(), name: z.string().optional() }),
+);
+
+/** @param response the body of `GET /members` */
+export function parseMemberNames(response: string): NamesByWallet {
+  const members = readJson(response, membersSchema);
+  if (!members.ok) return new Map();
+  return new Map(
+    members.value.map(({ wallet, tokenId, name }) => [wallet, name ?? `token-${tokenId}`]),
+  );
+}
+
+/** The member's name, or its wallet if it is no longer on the contract, and its host if that is known. */
+export function memberName({ member, endpoint }: Named, names: NamesByWallet): string {
+  const name = names.get(member) ?? member;
+  const host = URL.parse(endpoint ?? "")?.host;
+  return host === undefined ? name : `${name} (${host})`;
+}
