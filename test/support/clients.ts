@@ -1,5 +1,7 @@
 /** Clients of a running cluster, as a careful user would write them with fetch. */
 import { randomUUID } from "node:crypto";
+import { vi } from "vitest";
+import { patienceMs } from "./patience.ts";
 
 export type Counter = { readonly value: number; readonly term: number; readonly index: number };
 export type Incremented = Counter & { readonly leader: string };
@@ -13,18 +15,28 @@ export type Status = {
   readonly node: { readonly slot: number | null; readonly bootKey: string };
 };
 
-const patienceMs = 8_000;
+/** How long one of several nodes is waited for, before the others are used instead. */
+export const attemptMs = 8_000;
 
-export async function getJson<T>(url: string): Promise<T> {
-  const response = await fetch(url, { signal: AbortSignal.timeout(patienceMs) });
+export async function getJson<T>(url: string, timeoutMs = patienceMs): Promise<T> {
+  const response = await fetch(url, { signal: AbortSignal.timeout(timeoutMs) });
   if (!response.ok) throw new Error(`${url}: ${response.status} ${await response.text()}`);
   return (await response.json()) as T;
+}
+
+/** The endpoint of the leader that this node follows. During an election it knows none, so this waits. */
+export function leaderSeenBy(url: string): Promise<string> {
+  return vi.waitFor(async () => {
+    const { leader } = await getJson<Status>(`${url}/status`);
+    if (leader === null) throw new Error(`${url} knows no leader`);
+    return leader.endpoint;
+  }, patienceMs);
 }
 
 /** @throws Error with the problem document's text if the answer is not 200 */
 export async function increment(
   url: string,
-  options: { readonly by?: number; readonly key?: string } = {},
+  options: { readonly by?: number; readonly key?: string; readonly timeoutMs?: number } = {},
 ): Promise<Incremented> {
   const headers: Record<string, string> = { "content-type": "application/json" };
   if (options.key !== undefined) headers["idempotency-key"] = options.key;
@@ -32,7 +44,7 @@ export async function increment(
     method: "POST",
     headers,
     body: JSON.stringify({ by: options.by ?? 1 }),
-    signal: AbortSignal.timeout(patienceMs),
+    signal: AbortSignal.timeout(options.timeoutMs ?? patienceMs),
   });
   if (!response.ok) throw new Error(`${url}: ${response.status} ${await response.text()}`);
   return (await response.json()) as Incremented;
@@ -60,7 +72,9 @@ export function startLoad(urls: readonly string[], clients: number): Load {
       const key = randomUUID();
       for (;;) {
         try {
-          acknowledged.push(await increment(urls[at % urls.length] ?? "", { key }));
+          acknowledged.push(
+            await increment(urls[at % urls.length] ?? "", { key, timeoutMs: attemptMs }),
+          );
           break;
         } catch {
           retries += 1;

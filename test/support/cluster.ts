@@ -7,7 +7,8 @@ import type { ClusterOptions } from "../../scripts/testbed/cluster/context.ts";
 import type { Cluster } from "../../scripts/testbed/cluster/handle.ts";
 import { startCluster } from "../../scripts/testbed/cluster/launch.ts";
 import { findBasePort } from "../../scripts/testbed/cluster/ports.ts";
-import { getJson, type Status } from "./clients.ts";
+import { attemptMs, getJson, type Status } from "./clients.ts";
+import { patienceMs } from "./patience.ts";
 
 type Options = Partial<ClusterOptions>;
 
@@ -41,12 +42,17 @@ export function useCluster(
   });
 }
 
-/** Waits until a node says that it leads. */
+/** Waits until a node says that it leads. If a replaced leader still says so too, the later term decides. */
 export function leaderPosition({ nodes }: Cluster): Promise<number> {
   return vi.waitFor(async () => {
-    const asked = nodes.map(({ url }) => getJson<Status>(`${url}/status`).catch(() => null));
-    const position = (await Promise.all(asked)).findIndex((status) => status?.role === "leader");
-    if (position === -1) throw new Error("no node leads");
-    return position;
-  }, 60_000);
+    const asked = nodes.map(({ url }) =>
+      getJson<Status>(`${url}/status`, attemptMs).catch(() => null),
+    );
+    const terms = (await Promise.all(asked)).map((status) =>
+      status?.role === "leader" ? status.term : -1,
+    );
+    const term = Math.max(...terms);
+    if (term === -1) throw new Error("no node leads");
+    return terms.indexOf(term);
+  }, patienceMs);
 }

@@ -1,7 +1,7 @@
-/** Lets pauses end at once, for tests of code that waits. */
+/** Lets pauses end at once or on a condition, for tests of code that waits. */
 import { syncBuiltinESMExports } from "node:module";
 import timers from "node:timers/promises";
-import { afterEach, beforeEach, vi } from "vitest";
+import { afterEach, beforeEach, expect, onTestFinished, vi } from "vitest";
 
 /** Holds for each test of the file that calls this. @returns the lengths of the pauses in this test, in ms */
 export function skippingPauses(): () => readonly (number | undefined)[] {
@@ -20,4 +20,17 @@ export function skippingPauses(): () => readonly (number | undefined)[] {
     syncBuiltinESMExports();
   });
   return () => lengths;
+}
+
+/** The next pause of this test lasts until `isOver`, for code that measures for a given time. */
+export function pauseUntil(isOver: () => boolean): void {
+  const pause = vi.spyOn(timers, "setTimeout").mockImplementationOnce(async (_ms, value) => {
+    await expect.poll(isOver).toBe(true);
+    return value as never;
+  });
+  syncBuiltinESMExports();
+  onTestFinished(() => {
+    pause.mockRestore();
+    syncBuiltinESMExports();
+  });
 }

@@ -1,5 +1,7 @@
 /** Real processes for tests. They are ready once they write a certain line, and are stopped by their pid. */
 import { type ChildProcess, spawn } from "node:child_process";
+import { randomInt } from "node:crypto";
+import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { createServer } from "node:net";
 import { createInterface } from "node:readline";
@@ -62,16 +64,29 @@ export async function startProcess(options: {
   };
 }
 
-/** A port of 127.0.0.1 that is free now. */
+/** Below the ports that the kernel hands out by itself, and below the blocks of `findBasePort`. */
+const [portMin, portMax] = [11_000, 15_999];
+
+/**
+ * A free TCP port of 127.0.0.1 that no other test gets while this process lives. The UDP port with the same number is
+ * the lock.
+ */
 export async function freePort(): Promise<number> {
-  const server = createServer();
-  server.listen(0, "127.0.0.1");
-  await once(server, "listening");
-  const address = server.address();
-  server.close();
-  await once(server, "close");
-  if (address === null || typeof address === "string") throw new Error("no port was given");
-  return address.port;
+  for (let attempt = 0; attempt < 1_000; attempt += 1) {
+    const port = randomInt(portMin, portMax + 1);
+    const lock = createSocket("udp4").bind(port, "127.0.0.1").unref();
+    const server = createServer();
+    try {
+      await once(lock, "listening");
+      await once(server.listen(port, "127.0.0.1"), "listening");
+      await once(server.close(), "close");
+      return port;
+    } catch (error) {
+      lock.close();
+      if ((error as NodeJS.ErrnoException).code !== "EADDRINUSE") throw error;
+    }
+  }
+  throw new Error(`no free port between ${portMin} and ${portMax}`);
 }
 
 async function end(child: ChildProcess, signal: NodeJS.Signals): Promise<void> {

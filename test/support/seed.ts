@@ -1,6 +1,7 @@
 /**
- * The seed of all tests with random inputs. `FUZZ_SEED` repeats a run; without it each run has a new one. `.ci/run`
- * derives it from the sources, so that one commit gets the same inputs on every machine.
+ * The seed of all tests with random inputs. `FUZZ_SEED` repeats a run; without it unit tests have a fixed seed, and the
+ * others a new one in each run. `.ci/run` derives it from the sources, so that one commit gets the same inputs on every
+ * machine.
  */
 import fc from "fast-check";
 
