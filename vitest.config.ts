@@ -2,16 +2,26 @@ import { globSync, readFileSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { defineConfig } from "vitest/config";
 import { BaseSequencer, type TestSpecification } from "vitest/node";
+import { eventsVariable } from "./scripts/build/steps/events.ts";
+import { createStepReporter } from "./scripts/build/steps/vitestReporter.ts";
 import { compileCacheEnvironment } from "./scripts/lib/compileCache.ts";
+import { patienceMs } from "./test/support/patience.ts";
 
 /** On two cores, Vitest would use only one by default. */
 const maxWorkers = Math.max(2, availableParallelism() - 1);
 
 /** `.ci/run` names a folder for the times of all tests. */
-const { TEST_REPORTS: reports, FUZZ_RUNS: fuzzRuns } = process.env;
+const { TEST_REPORTS: reports, FUZZ_RUNS: fuzzRuns, FUZZ_SEED: fuzzSeed } = process.env;
+
+/** In a step of `npm test`, only failures are printed. */
+const reporters = process.env[eventsVariable] ? ["minimal", createStepReporter()] : ["default"];
+// Programs that tests start are not steps.
+delete process.env[eventsVariable];
 
 const unitTests = "test/{compose,docs,node,simulator,scripts}/**/*.test.ts";
 const unitSetup = ["test/support/seed.ts", "test/support/printToConsole.ts"];
+/** The same code gives the same result each time. `.ci/run` and the fuzz tests are what tries new inputs. */
+const unitEnvironment = { FUZZ_SEED: fuzzSeed || "1" };
 /** A test file with one of these cannot share modules with others. */
 const signsOfOwnModules = [
   /vi\.(mock|resetModules)\(/,
@@ -58,8 +68,7 @@ function define(name: string, include: string[], testTimeout: number, more: obje
       maxWorkers,
       testTimeout,
       hookTimeout: testTimeout,
-      // What is awaited comes in a turn or two of an idle machine, and in seconds of a busy one.
-      expect: { poll: { timeout: 60_000 } },
+      expect: { poll: { timeout: patienceMs } },
       ...more,
     },
   };
@@ -69,8 +78,8 @@ export default defineConfig({
   test: {
     reporters:
       reports === undefined
-        ? ["default"]
-        : ["default", ["json", { outputFile: `${reports}/${process.pid}.json` }]],
+        ? reporters
+        : [...reporters, ["json", { outputFile: `${reports}/${process.pid}.json` }]],
     sequence: { sequencer: LongFirst },
     projects: [
       // To load all modules anew for each file would take longer than the tests.
@@ -78,11 +87,13 @@ export default defineConfig({
         ...native,
         exclude: isolated,
         isolate: false,
+        env: unitEnvironment,
         setupFiles: [...unitSetup, "test/support/leaveNothing.ts"],
       }),
       // Between the others they would end the workers that those share.
       define("unit-isolated", isolated, 300_000, {
         sequence: { groupOrder: 1 },
+        env: unitEnvironment,
         setupFiles: unitSetup,
       }),
       define("fuzz", ["test/fuzz/**/*.test.ts"], 600_000 * Number(fuzzRuns || 1), ownProcess),

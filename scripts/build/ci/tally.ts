@@ -15,6 +15,11 @@ export function tallyOf(output: string): Tally {
   };
 }
 
+export function isTotalsLine(line: string): boolean {
+  const plain = stripVTControlCharacters(line);
+  return (vitestTally(plain) ?? forgeTally(plain)) !== null;
+}
+
 function vitestTally(line: string): Tally | null {
   const counts = /^\s*Tests\s+(.*)\(\d+\)\s*$/.exec(line)?.[1];
   if (counts === undefined) return null;

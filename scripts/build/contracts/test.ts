@@ -7,6 +7,8 @@
 import { spawn } from "node:child_process";
 import { join } from "node:path";
 import { foundryProgram } from "../../lib/foundry.ts";
+import { eventsVariable, formatEvent } from "../steps/events.ts";
+import { parseFailures, withoutPassedTests } from "./forgeOutput.ts";
 import { root } from "./tools.ts";
 
 type Step = { readonly title: string; readonly command: string; readonly options: string[] };
@@ -40,13 +42,21 @@ async function main(): Promise<void> {
     }
     console.log(`${passed ? "ok  " : "FAIL"} contracts: ${step.title} (${seconds} s)`);
     if (!passed) {
-      console.error(output);
+      reportFailure(output);
       process.exitCode = 1;
       return;
     }
     // With an option such as `--list` there are no totals.
     if (step === tests)
       console.log(/\d+ tests passed, .*total tests\)/.exec(output)?.[0] ?? output);
+  }
+}
+
+function reportFailure(output: string): void {
+  console.error(withoutPassedTests(output));
+  if (process.env[eventsVariable] === undefined) return;
+  for (const failure of parseFailures(output)) {
+    console.log(formatEvent({ kind: "failure", failure }));
   }
 }
 

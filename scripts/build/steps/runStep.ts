@@ -1,0 +1,92 @@
+/** Runs one npm script, and collects its output. */
+import { type ChildProcess, spawn } from "node:child_process";
+import { once } from "node:events";
+import { writeFile } from "node:fs/promises";
+import { constants, getPriority, setPriority } from "node:os";
+import { createInterface } from "node:readline";
+import { eventsVariable, type Failure, parseEvent, type StepEvent } from "./events.ts";
+
+/**
+ * Linux shares the processor among sessions first (sched(7), autogroups), and each node is a session. So a script gives
+ * way to nodes only if it is `idle`, which gives it a session with a low priority.
+ */
+export type Priority = "first" | "behind" | "idle";
+
+export type Step = { readonly script: string; readonly priority: Priority };
+
+export type StepResult = {
+  readonly script: string;
+  readonly isPassed: boolean;
+  /** For example "exit code 1" or "signal SIGKILL". */
+  readonly ending: string;
+  readonly seconds: number;
+  /** Standard output and standard error, without the events. */
+  readonly lines: readonly string[];
+  readonly failures: readonly Failure[];
+};
+
+const niceness = {
+  // Not the lowest: beside one busy program that would get a seventieth of a core, and tests would time out.
+  behind: 5,
+  idle: constants.priority.PRIORITY_LOW,
+};
+/** A tenth of a node's share. With less, Vitest might not start a worker in the time that it allows. */
+const idleSessionNiceness = "10";
+/** How long output is read after a script has ended. Programs that it left behind may hold its pipes open for ever. */
+const drainMsMax = 5_000;
+
+export async function runStep(
+  { script, priority }: Step,
+  onEvent: (event: StepEvent) => void,
+): Promise<StepResult> {
+  const startedMs = performance.now();
+  const child = spawn("npm", ["run", script], {
+    stdio: ["ignore", "pipe", "pipe"],
+    detached: priority === "idle",
+    env: { ...process.env, [eventsVariable]: "true" },
+  });
+  lowerPriority(child, priority);
+  const lines: string[] = [];
+  const failures: Failure[] = [];
+  for (const input of [child.stdout, child.stderr]) {
+    createInterface({ input }).on("line", (line) => {
+      const event = parseEvent(line);
+      if (event === null) lines.push(line);
+      else onEvent(event);
+      if (event?.kind === "failure") failures.push(event.failure);
+    });
+  }
+  child.once("exit", () => {
+    setTimeout(() => {
+      child.stdout.destroy();
+      child.stderr.destroy();
+    }, drainMsMax).unref();
+  });
+  await once(child, "close");
+  const { exitCode, signalCode } = child;
+  return {
+    script,
+    isPassed: exitCode === 0,
+    ending: signalCode === null ? `exit code ${exitCode}` : `signal ${signalCode}`,
+    seconds: (performance.now() - startedMs) / 1_000,
+    lines,
+    failures,
+  };
+}
+
+function lowerPriority(child: ChildProcess, priority: Priority): void {
+  const { pid } = child;
+  if (pid === undefined || priority === "first") return;
+  // Only root may raise a priority.
+  if (niceness[priority] > getPriority()) setPriority(pid, niceness[priority]);
+  if (priority !== "idle") return;
+  // Without autogroups there is no such file, and the priority of the process is enough.
+  writeFile(`/proc/${pid}/autogroup`, idleSessionNiceness).catch(() => undefined);
+  // No terminal sends signals to another session.
+  for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) {
+    process.once(signal, () => {
+      if (child.exitCode === null && child.signalCode === null) process.kill(-pid, signal);
+      process.kill(process.pid, signal);
+    });
+  }
+}
