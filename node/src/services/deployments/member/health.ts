@@ -54,7 +54,8 @@ function checkPort(
       };
       // An engine's proxy accepts every connection, and closes it at once if the container does not accept it.
       const openMs = Math.min(openMsMax, health.timeoutMs / 2);
-      socket.on("connect", () => socket.setTimeout(openMs, () => end(true)));
+      // If this process was held up meanwhile, the timer fires before that close is read. So the verdict waits a turn.
+      socket.on("connect", () => socket.setTimeout(openMs, () => setImmediate(end, true)));
       socket
         .on("data", () => end(true))
         .on("end", () => end(false))
