@@ -1,5 +1,6 @@
 /** Asks each node for its status at a fixed rate, on a connection of its own. */
 import { z } from "zod";
+import { becomes } from "../../../lib/wait.ts";
 import { openConnection, requestText } from "./connection.ts";
 import { type Latencies, latenciesOf } from "./openLoop.ts";
 
@@ -66,10 +67,10 @@ function probeOne(url: URL, order: Omit<ProbeOrder, "urls">): Promise<Probe> {
         return;
       }
       clearInterval(asking);
-      setTimeout(() => {
+      void becomes(() => connection.outstanding() === 0, order.timeoutMs).then(() => {
         connection.close();
         resolve({ asked: sent, latenciesMs, terms });
-      }, order.timeoutMs);
+      });
     }, 1_000 / order.perSecond);
   });
 }
