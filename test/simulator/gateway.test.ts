@@ -76,9 +76,9 @@ test("members whose channel the gateway ends connect again, each time", async ()
     peerEndpoint: `${gatewayHost}:${ports[at]}`,
   }));
   for (const { peers } of members) peers.setRoster(roster);
-  await eventually(() => members.every(({ connected }) => connected.length >= 3), 30_000);
+  await eventually(() => members.every(({ connected }) => connected.length >= 3));
   for (const { disconnected } of members) expect(disconnected.length).toBeGreaterThanOrEqual(2);
-}, 40_000);
+});
 
 test("the command line sets routes and limits", () => {
   const args = ["--instances", "0", "--gateway-route", "9081:8081", "--gateway-idle-ms", "50"];

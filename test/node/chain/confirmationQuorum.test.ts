@@ -89,6 +89,6 @@ test("an endpoint that still shows the mandate before has no say in whether the 
   });
   const disagreements = () => counts.of("chain_disagreements_total");
   await chain.read();
-  await expect.poll(disagreements, { timeout: 15_000, interval: 10 }).toBe(1);
+  await expect.poll(disagreements, { interval: 10 }).toBe(1);
   expect((await chain.read()).view).toMatchObject({ mandate: 2, confirmed: false });
 });

@@ -1,6 +1,7 @@
 /** Chains whose mandates have only few blocks yet, for all tests of confirmation. */
 import { onTestFinished } from "vitest";
 import type { ChainOptions, ClusterChain } from "../../../node/src/chain/chain.ts";
+import { patienceMs } from "../../support/patience.ts";
 import { recordingCount, recordingLog } from "../../support/recorders.ts";
 import { type RpcCall, type RpcProxy, startRpcProxy, type Tamper } from "../../support/rpcProxy.ts";
 import { startWorld, type World } from "./nodes.ts";
@@ -29,7 +30,13 @@ export async function proxyOf(world: World): Promise<RpcProxy> {
 export async function open(world: World, changes: Partial<ChainOptions> = {}) {
   const { log, lines } = recordingLog();
   const counts = recordingCount();
-  const options = { confirmations: 3, log, count: counts.count, callTimeoutMs: 10_000, ...changes };
+  const options = {
+    confirmations: 3,
+    log,
+    count: counts.count,
+    callTimeoutMs: patienceMs,
+    ...changes,
+  };
   return { chain: await world.chain(0, options), lines, counts };
 }
 

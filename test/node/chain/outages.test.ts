@@ -297,7 +297,7 @@ async function transactionsInPool(world: World, expected: number): Promise<void>
 
 /** Longer than a busy machine needs. A test that waits in vain fails after this time. */
 function eventually<T>(value: () => T) {
-  return expect.poll(value, { timeout: 15_000, interval: 10 });
+  return expect.poll(value, { interval: 10 });
 }
 
 function unreachable(): never {

@@ -2,6 +2,7 @@ import * as AbiFunction from "ox/AbiFunction";
 import { afterAll, beforeAll, beforeEach, expect, test } from "vitest";
 import { membershipAbi } from "../../../node/src/chain/abi/membership.abi.ts";
 import { faultOf } from "../../support/faults.ts";
+import { patienceMs } from "../../support/patience.ts";
 import { recordingCount, recordingLog } from "../../support/recorders.ts";
 import { type RpcProxy, startRpcProxy, type Tamper } from "../../support/rpcProxy.ts";
 import { bootKeyOf, startWorld, type World } from "./nodes.ts";
@@ -54,7 +55,7 @@ function tamper(position: number, how: Tamper): void {
   proxy.tamper(how);
 }
 
-async function open(rpcQuorum: number, callTimeoutMs = 10_000) {
+async function open(rpcQuorum: number, callTimeoutMs = patienceMs) {
   const { log, lines } = recordingLog();
   const counts = recordingCount();
   const rpcUrls = proxies.map(({ url }) => url);
@@ -250,5 +251,5 @@ test("a member list that cannot be decoded makes an endpoint unreachable", async
 });
 
 function eventually<T>(value: () => T) {
-  return expect.poll(value, { timeout: 15_000, interval: 10 });
+  return expect.poll(value, { interval: 10 });
 }

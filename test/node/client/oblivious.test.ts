@@ -1,7 +1,9 @@
+import { setTimeout as delay } from "node:timers/promises";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { type ClientOptions, createClient, UnansweredError } from "../../../node/client/index.ts";
 import type { counter } from "../../../node/src/services/counter/index.ts";
 import type { flags } from "../../../node/src/services/flags/index.ts";
+import { holdTimeouts } from "../../support/timeouts.ts";
 import { type Member, startMembers } from "../services/privacy/members.ts";
 import { problem, unreachable } from "./members.ts";
 
@@ -31,6 +33,20 @@ const clientOf = (
   { fetch, members }: ReturnType<typeof networkOf>,
   options: Partial<ClientOptions> = {},
 ) => createClient({ members: members.map(({ url }) => url), fetch, oblivious: true, ...options });
+
+const timeoutMs = 1_000;
+
+/** Options of a client whose call times out after one whole try. A client asks for its token before each try. */
+function timingOutAfterOneTry(): Partial<ClientOptions> {
+  holdTimeouts();
+  let tries = 0;
+  const token = () => {
+    tries += 1;
+    if (tries > 1) vi.advanceTimersByTime(timeoutMs);
+    return "any";
+  };
+  return { token, timeoutMs };
+}
 
 test("who answers is not spoken to, and who is spoken to sees nothing of the call", async () => {
   const network = networkOf();
@@ -168,7 +184,9 @@ test("a relay cannot refuse in the name of who answers", async () => {
   const client = clientOf(network, { fetch: lying as typeof fetch }).service<typeof counter>();
   expect(await client.call("POST /increment", { body: { by: 5 } })).toMatchObject({ value: 5 });
   lies = Number.POSITIVE_INFINITY;
-  await expect(client.call("POST /increment", { timeoutMs: 1_000 })).rejects.toMatchObject({
+  const hasty = clientOf(network, { fetch: lying as typeof fetch, ...timingOutAfterOneTry() });
+  const call = hasty.service<typeof counter>().call("POST /increment");
+  await expect(call).rejects.toMatchObject({
     name: "UnansweredError",
     outcome: "indefinite",
   });
@@ -218,7 +236,12 @@ test("a relay is left alone for as long as it says, and another one asked meanwh
 
   const all = relayedBy(network, busy);
   const waiting = clientOf(network, { fetch: all.fetch }).service<typeof counter>();
-  const call = waiting.call("GET /counter", { timeoutMs: 1_000 });
+  holdTimeouts();
+  const call = waiting.call("GET /counter", { timeoutMs });
+  while (all.asked.length < 3) await delay(5);
+  // Time for a fourth try, which must not come.
+  await delay(100);
+  vi.advanceTimersByTime(timeoutMs);
   await expect(call).rejects.toThrow(`${first} (request.tooMany: request.tooMany)`);
   expect(all.asked).toHaveLength(3);
 });
@@ -302,8 +325,8 @@ test("where nobody is left to confirm a key, the error says who is away", async 
   // Any member may be chosen as the relay, and the error lists absent members in the order in which they were asked.
   vi.spyOn(Math, "random").mockReturnValueOnce(0);
   onTestFinished(() => void vi.restoreAllMocks());
-  const client = clientOf(network, { fetch: fetch as typeof globalThis.fetch });
-  const call = client.service<typeof counter>().call("POST /increment", { timeoutMs: 1_000 });
+  const options = { fetch: fetch as typeof globalThis.fetch, ...timingOutAfterOneTry() };
+  const call = clientOf(network, options).service<typeof counter>().call("POST /increment");
   const why = `expected three members that answer, or a \`check\`; ${b} confirms no third one's key`;
   await expect(call).rejects.toMatchObject({
     name: "UnansweredError",

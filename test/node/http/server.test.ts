@@ -1,4 +1,6 @@
-import { expect, test } from "vitest";
+import { subscribe, unsubscribe } from "node:diagnostics_channel";
+import type { Server } from "node:http";
+import { expect, onTestFinished, test } from "vitest";
 import { commandBytesMax } from "../../../node/src/commands/limits.ts";
 import { service } from "../../../node/src/framework/service.ts";
 import { httpLimits } from "../../../node/src/http/server.ts";
@@ -141,11 +143,19 @@ test("a client that stalls in its body loses its connection, and nothing happene
 
 test("a body that stalls is given up, though its client never reads that it was", async () => {
   const given = Promise.withResolvers<unknown>();
+  const started = Promise.withResolvers<unknown>();
+  subscribe("http.server.request.start", started.resolve);
+  onTestFinished(() => void unsubscribe("http.server.request.start", started.resolve));
   const reader = service("reader", {}).raw("POST /read", { open: true }, async ({ read }) => {
-    given.resolve(await read(100).catch((error: unknown) => error));
+    const reading = read(100).catch((error: unknown) => error);
+    // The limits become short only now. Otherwise a slow machine would miss them before the handler runs.
+    const { server } = (await started.promise) as { readonly server: Server };
+    server.headersTimeout = 1;
+    server.requestTimeout = 1;
+    given.resolve(await reading);
     return new Response();
   });
-  const limits = { ...httpLimits, headersMs: 50, requestMs: 60, checkMs: 20 };
+  const limits = { ...httpLimits, checkMs: 20 };
   const { open } = await start({ at: () => ({}) as never }, { limits, services: [reader] });
   const socket = await open();
   socket.pause();

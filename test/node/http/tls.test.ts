@@ -2,10 +2,11 @@
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
 import { type ConnectionOptions, connect as connectTls } from "node:tls";
-import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
 import { httpLimits } from "../../../node/src/http/server.ts";
 import type { ServerTls } from "../../../node/src/http/tls.ts";
 import { createTlsIdentity } from "../../../node/src/transport/identity.ts";
+import { holdTimeouts } from "../../support/timeouts.ts";
 import { host, increment, nextAnswer, speak, start, untilClosed } from "./wire.ts";
 
 let own: ServerTls;
@@ -49,12 +50,14 @@ test("a client that speaks plain HTTP is told that this port speaks TLS", async 
 });
 
 test("a client that speaks plain HTTP, and does not leave when told, is cut", async () => {
-  const { server } = await start({}, { limits: { ...httpLimits, headersMs: 60 } });
+  const { server } = await start();
+  holdTimeouts();
   const socket = connect({ port: server.port, host, allowHalfOpen: true });
   onTestFinished(() => void socket.destroy());
   const failed = new Promise((resolve) => socket.once("error", resolve));
   socket.write("GET / HTTP/1.1\r\n");
   await nextAnswer(socket);
+  vi.advanceTimersByTime(httpLimits.headersMs);
   const talk = setInterval(() => socket.write("x: y\r\n"), 5);
   onTestFinished(() => clearInterval(talk));
   expect(await failed).toMatchObject({ code: expect.stringMatching(/^(ECONNRESET|EPIPE)$/) });
@@ -70,9 +73,13 @@ test.each([
   socket.write(bytes);
   await untilClosed(socket);
   await expect.poll(() => counted).toContain("http_connections_dropped_total handshake");
-  const other = await open();
-  other.write(increment("/increment"));
-  expect(await nextAnswer(other)).toMatch(/^HTTP\/1.1 200/);
+  // The short limit holds for every handshake, and Node.js times it by the real clock. So a client may have to dial again.
+  const call = async () => {
+    const other = await open();
+    other.write(increment("/increment", ["connection: close"]));
+    return untilClosed(other);
+  };
+  await expect.poll(call).toMatch(/^HTTP\/1.1 200/);
 });
 
 test("bytes that only begin like a handshake are counted; a client that looks and leaves is not", async () => {

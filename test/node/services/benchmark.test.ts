@@ -3,9 +3,8 @@ import { expect, test } from "vitest";
 import { createApp } from "../../../node/src/http/app.ts";
 import { benchmark } from "../../../node/src/services/benchmark/index.ts";
 import { inMemory } from "../../../node/src/testing/inMemory.ts";
+import { patience } from "../../support/patience.ts";
 import { fixture } from "../http/fixture.ts";
-
-const patience = { timeout: 30_000 };
 
 function startMember() {
   const cluster = inMemory([benchmark]);

@@ -67,7 +67,7 @@ test("each job that ended for a worker is written once, in the order of its hist
 
   const three = create();
   await attempt(ann, three, 60);
-  await expect.poll(written, { timeout: 10_000 }).toHaveLength(4);
+  await expect.poll(written).toHaveLength(4);
   expect((await written()).at(-1)).toEqual([annsAddress, three, true, 515]);
 });
 

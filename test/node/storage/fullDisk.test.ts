@@ -83,7 +83,7 @@ test.for(rooms)(
     const wasEarly = vi.fn();
     void writing.then(wasEarly);
 
-    await vi.waitFor(() => expect(journal.health().ok).toBe(false), { timeout: 5_000 });
+    await expect.poll(() => journal.health().ok).toBe(false);
     expect(journal.health()).toEqual({
       ok: false,
       reason: expect.stringMatching(new RegExp(`^cannot write to ${directory}: ENOSPC: `)),
@@ -137,7 +137,7 @@ test("a segment whose very first write fails leaves no gap in the numbers", asyn
   disk.fail({ code: "EIO", arrivingBytes: 0, strikes });
   const entries = firstEntries(2);
   const writing = journal.write([appending(entries)]);
-  await vi.waitFor(() => expect(journal.health().ok).toBe(false));
+  await expect.poll(() => journal.health().ok).toBe(false);
   disk.heal();
   await writing;
   await journal.close();
@@ -162,7 +162,7 @@ test("while a snapshot finds no room, the one before stays", async () => {
   const refusal = expect(writing).rejects.toMatchObject({
     fault: { code: "storage.closed", directory },
   });
-  await vi.waitFor(() => expect(journal.health().ok).toBe(false));
+  await expect.poll(() => journal.health().ok).toBe(false);
   await journal.close();
   await refusal;
 
@@ -187,7 +187,7 @@ test("a journal whose disk refuses can be closed, and its directory opened again
     expect(first).rejects.toMatchObject(refused),
     expect(second).rejects.toMatchObject(refused),
   ]);
-  await vi.waitFor(() => expect(journal.health().ok).toBe(false));
+  await expect.poll(() => journal.health().ok).toBe(false);
   await journal.close();
   await outcomes;
   free();

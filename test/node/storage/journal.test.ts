@@ -1,6 +1,6 @@
 import { existsSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { expect, test, vi } from "vitest";
+import { expect, test } from "vitest";
 import type { Journal } from "../../../node/src/runtime/ports.ts";
 import { realDisk } from "../../../node/src/storage/disk.ts";
 import { temporaryFolder } from "../../support/folders.ts";
@@ -60,7 +60,7 @@ test("the next segment is prepared while the present one still has room", async 
   await journal.write([appending(entries.slice(0, 20))]);
   expect(existsSync(join(directory, "spare.segment"))).toBe(false);
   await journal.write([appending(entries.slice(20, 90))]);
-  await vi.waitFor(() => expect(statSync(join(directory, "spare.segment")).size).toBe(10_000));
+  await expect.poll(() => statSync(join(directory, "spare.segment")).size).toBe(10_000);
 });
 
 async function counting(): Promise<{ journal: Journal; disk: FaultyDisk }> {

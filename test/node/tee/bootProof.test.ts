@@ -239,13 +239,13 @@ test("who is hung up on has another proof at once, though not one for each time"
   // Nobody waits for the new proof, least of all a node that dials.
   expect(await prove(true)).toBe(first);
   const present = () => prove(true);
-  await expect.poll(present, { timeout: 15_000 }).not.toBe(first);
+  await expect.poll(present).not.toBe(first);
   const second = await present();
   nowMs = 10_000;
   expect(await present()).toBe(second);
   expect(quotes).toBe(2);
   nowMs = 10_001;
-  await expect.poll(present, { timeout: 15_000 }).not.toBe(second);
+  await expect.poll(present).not.toBe(second);
   expect(quotes).toBe(3);
 });
 
@@ -269,5 +269,5 @@ test("a proof whose block was reorganised away is replaced beside the calls", as
   nowMs = 60_000;
   expect(await prove()).toBe(first);
   const hash = async () => (await prove()).blockHash;
-  await expect.poll(hash, { timeout: 15_000 }).toMatch(/^0xf/);
+  await expect.poll(hash).toMatch(/^0xf/);
 });

@@ -13,12 +13,12 @@ import { issueCertificate } from "../../../simulator/src/pki/issue.ts";
 import { authorities } from "../../../simulator/src/pki/party.ts";
 import { faultOf } from "../../support/faults.ts";
 import { temporaryFolder } from "../../support/folders.ts";
+import { patience, patienceMs } from "../../support/patience.ts";
 import { recordingLog } from "../../support/recorders.ts";
 import { listenLocally } from "../../support/servers.ts";
 import { type Change, hierarchy, model, quoteOf, startPccs } from "./development.ts";
 
 const hourMs = 3_600_000;
-const patience = { timeout: 60_000 };
 const pki = await hierarchy();
 
 function storeAt(pccsUrl: string, clockMs = () => 0) {
@@ -125,7 +125,7 @@ test("no certificate but the configured root tells where else a node asks", asyn
     return { ...reply, headers };
   });
   const root = readRoot(pki.root.der);
-  const options = { url, timeoutMs: 10_000 };
+  const options = { url, timeoutMs: patienceMs };
   await expect(fetchCollateral(model, { ...options, root })).rejects.toThrow("names no list");
   expect(asked).toEqual([]);
   await fetchCollateral(model, { ...options, root: readRoot(named.der) });

@@ -1,12 +1,16 @@
 /** Large frames, full buffers and silence. */
+
+import { setTimeout as delay } from "node:timers/promises";
 import type { TLSSocket } from "node:tls";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { emptyFrontier } from "../../../node/src/consensus/checkpoints/merkle.ts";
 import type { Message } from "../../../node/src/consensus/message.ts";
 import { makeEntry } from "../../../node/src/consensus/state/entry.ts";
 import { mandate, noHash, term } from "../../../node/src/consensus/state/ids.ts";
 import { origin } from "../../../node/src/consensus/state/log.ts";
 import { encodeFrame } from "../../../node/src/transport/codec.ts";
+import { patienceMs } from "../../support/patience.ts";
+import { holdTimeouts } from "../../support/timeouts.ts";
 import { startPuppet } from "./stranger.ts";
 import { alice, bob, digest, eventually, introduce, startPeer } from "./support.ts";
 
@@ -96,10 +100,12 @@ test("it is told when a peer answers no more, and when it does again", async () 
 });
 
 test("an idle channel outlives the limits of a silent one and of a stranger", async () => {
-  const limits = { silenceMs: 50, helloMs: 300 };
+  holdTimeouts();
+  // Silence is counted in sweeps, which a slow machine delays together with the pings.
+  const limits = { silenceMs: 50, helloMs: patienceMs };
   const [a, b] = [await startPeer(alice, { limits }), await startPeer(bob, { limits })];
   await introduce(a, b);
-  const untilMs = performance.now() + 600;
-  await eventually(() => performance.now() > untilMs);
+  vi.advanceTimersByTime(10 * limits.helloMs);
+  await delay(12 * limits.silenceMs);
   expect([...a.disconnected, ...b.disconnected]).toEqual([]);
 });

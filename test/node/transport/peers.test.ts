@@ -4,6 +4,7 @@ import { type Boot, mandate } from "../../../node/src/consensus/state/ids.ts";
 import { ClusterError } from "../../../node/src/errors.ts";
 import { encodeFrame } from "../../../node/src/transport/codec.ts";
 import { createBootIdentity } from "../../../node/src/transport/identity.ts";
+import { freePort } from "../../support/processes.ts";
 import { helloOf, knockAs, nowhere, startPuppet } from "./stranger.ts";
 import {
   alice,
@@ -72,10 +73,8 @@ test("a member that comes back is dialled at once, not when the back-off ends", 
 
 test("a member that is away is dialled until it is there", async () => {
   const a = await startPeer(alice, { limits: { redialMsMax: 20 } });
-  const placeholder = await startPeer(bob);
-  const { port } = placeholder.peers;
-  await placeholder.peers.close();
-  a.peers.setRoster([placeholder.address]);
+  const port = await freePort();
+  a.peers.setRoster([{ member: bob, peerEndpoint: `127.0.0.1:${port}` }]);
   await eventually(() => a.lines.some(({ sentence }) => sentence.startsWith("dialling a peer")));
 
   const b = await startPeer(bob, { port });

@@ -1,11 +1,14 @@
 /** A leader whose main thread is busy stays in contact by repeating its last heartbeats. */
+
+import { setTimeout as delay } from "node:timers/promises";
 import { expect, test } from "vitest";
 import type { Message } from "../../../node/src/consensus/message.ts";
 import { makeEntry } from "../../../node/src/consensus/state/entry.ts";
 import { hash, mandate, noHash, term } from "../../../node/src/consensus/state/ids.ts";
-import { alice, bob, digest, eventually, introduce, startPeer } from "./support.ts";
+import { patienceMs } from "../../support/patience.ts";
+import { alice, bob, digest, eventually, introduce, startPeer, type TestPeer } from "./support.ts";
 
-const limits = { lateMs: 100, repeatMs: 10 };
+const limits = { lateMs: 100, repeatMs: 10, repeatMsMax: patienceMs };
 
 function appendOf(length: number): Message {
   const previous = { index: 7, term: term(1), hash: hash("0a".repeat(32)) };
@@ -23,6 +26,13 @@ function appendOf(length: number): Message {
 const entriesOf = ({ message }: { readonly message: Message }) =>
   message.kind === "append" ? message.entries.length : null;
 
+/** How many heartbeats the second thread says that it has repeated; undefined until it has reported. */
+function repeatedBy({ lines }: TestPeer): number | undefined {
+  const report = "this leader was busy: its heartbeats were repeated meanwhile";
+  const line = lines.find(({ sentence }) => sentence === report);
+  return (line?.fields as { readonly heartbeats: number } | undefined)?.heartbeats;
+}
+
 test("heartbeats are repeated from when the main thread is late until it comes round", async () => {
   const [leader, follower] = [await startPeer(alice, { limits }), await startPeer(bob)];
   await introduce(leader, follower);
@@ -33,24 +43,23 @@ test("heartbeats are repeated from when the main thread is late until it comes r
   expect(follower.messages.every(({ from }) => from.bootKey === leader.boot.bootKey)).toBe(true);
 
   leader.peers.cameRound(false);
-  const said = "this leader was busy: its heartbeats were repeated meanwhile";
-  await eventually(() => leader.lines.some(({ sentence }) => sentence === said));
-  const { length } = follower.messages;
-  await new Promise((resolve) => setTimeout(resolve, 10 * limits.repeatMs));
-  expect(follower.messages.length - length).toBeLessThanOrEqual(1);
+  await eventually(() => repeatedBy(leader) !== undefined);
+  await delay(10 * limits.repeatMs);
+  expect(follower.messages.length - 1).toBeLessThanOrEqual(repeatedBy(leader) ?? 0);
 });
 
-test("nobody speaks for a main thread that hangs", async () => {
+test("heartbeats are no longer repeated once the main thread hangs", async () => {
   const hanging = { ...limits, repeatMsMax: 300 };
   const [leader, follower] = [await startPeer(alice, { limits: hanging }), await startPeer(bob)];
   await introduce(leader, follower);
-  leader.peers.send(follower.boot, appendOf(0));
-  leader.peers.cameRound(true);
-  await eventually(() => follower.messages.length > 1);
-  await new Promise((resolve) => setTimeout(resolve, hanging.repeatMsMax + limits.lateMs));
-  const { length } = follower.messages;
-  await new Promise((resolve) => setTimeout(resolve, 10 * limits.repeatMs));
-  expect(follower.messages.length).toBe(length);
+  // The second thread may need the first hangs to start and connect. It reports each hang when the next turn comes.
+  while (repeatedBy(leader) === undefined) {
+    leader.peers.send(follower.boot, appendOf(1));
+    leader.peers.cameRound(true);
+    await delay(3 * hanging.repeatMsMax);
+  }
+  expect(repeatedBy(leader)).toBeLessThanOrEqual(hanging.repeatMsMax / limits.repeatMs);
+  await eventually(() => follower.messages.map(entriesOf).includes(0));
 });
 
 test("who no longer leads leaves no heartbeat behind", async () => {
@@ -59,6 +68,6 @@ test("who no longer leads leaves no heartbeat behind", async () => {
   former.peers.send(follower.boot, appendOf(0));
   former.peers.cameRound(true);
   former.peers.cameRound(false);
-  await new Promise((resolve) => setTimeout(resolve, 3 * limits.lateMs));
+  await delay(3 * limits.lateMs);
   expect(follower.messages.map(entriesOf)).toEqual([0]);
 });

@@ -2,6 +2,7 @@ import { expect, test } from "vitest";
 import { term } from "../../../node/src/consensus/state/ids.ts";
 import { ClusterError } from "../../../node/src/errors.ts";
 import type { CallFault } from "../../../node/src/runtime/ports.ts";
+import { patienceMs } from "../../support/patience.ts";
 import { alice, bob, eventually, introduce, startPeer } from "./support.ts";
 
 const readIndex = { kind: "read-index" } as const;
@@ -18,7 +19,7 @@ test("requests get their own responses, whatever the order of the answers", asyn
     });
   };
   const asked = [1, 2, 3].map((byte) =>
-    a.peers.request(b.boot, { kind: "command", payload: Uint8Array.of(byte) }, 10_000),
+    a.peers.request(b.boot, { kind: "command", payload: Uint8Array.of(byte) }, patienceMs),
   );
   await eventually(() => held.length === 3);
   for (const release of held.reverse()) release();
@@ -36,14 +37,14 @@ test("a fault of the answering member comes back as it is", async () => {
   await introduce(a, b);
   const fault: CallFault = { code: "command.refused", reason: "Zahl zu groß" };
   b.answers.current = () => Promise.reject(new ClusterError(fault, "refused"));
-  expect(await a.peers.request(b.boot, readIndex, 10_000)).toEqual({ kind: "failed", fault });
+  expect(await a.peers.request(b.boot, readIndex, patienceMs)).toEqual({ kind: "failed", fault });
 });
 
 test("an answer that failed for any other reason is indefinite", async () => {
   const [a, b] = [await startPeer(alice), await startPeer(bob)];
   await introduce(a, b);
   b.answers.current = () => Promise.reject(new Error("out of luck"));
-  expect(await a.peers.request(b.boot, readIndex, 10_000)).toEqual({
+  expect(await a.peers.request(b.boot, readIndex, patienceMs)).toEqual({
     kind: "failed",
     fault: { code: "leader.lost" },
   });
@@ -69,7 +70,7 @@ test("a request that is not answered times out, and its late answer is ignored",
   });
   resolve();
   b.answers.current = () => Promise.resolve({ ...answer, index: 5 });
-  expect(await a.peers.request(b.boot, readIndex, 10_000)).toMatchObject({ index: 5 });
+  expect(await a.peers.request(b.boot, readIndex, patienceMs)).toMatchObject({ index: 5 });
   expect(a.disconnected).toEqual([]);
 });
 
@@ -80,7 +81,7 @@ test("a request under way when the channel ends is lost, which is indefinite", a
     void b.peers.close();
     return new Promise(() => {});
   };
-  await expect(a.peers.request(b.boot, readIndex, 10_000)).rejects.toMatchObject({
+  await expect(a.peers.request(b.boot, readIndex, patienceMs)).rejects.toMatchObject({
     fault: { code: "peer.lost", member: bob },
   });
 });
@@ -95,10 +96,10 @@ test("unanswered requests are bounded at who asks and at who answers", async () 
   a.answers.current = later;
   b.answers.current = later;
 
-  const [, , third] = [1, 2, 3].map(() => a.peers.request(b.boot, readIndex, 10_000));
+  const [, , third] = [1, 2, 3].map(() => a.peers.request(b.boot, readIndex, patienceMs));
   expect(await third).toMatchObject({ fault: { code: "overloaded" } });
-  const own = [1, 2].map(() => b.peers.request(a.boot, readIndex, 10_000));
-  await expect(b.peers.request(a.boot, readIndex, 10_000)).rejects.toMatchObject({
+  const own = [1, 2].map(() => b.peers.request(a.boot, readIndex, patienceMs));
+  await expect(b.peers.request(a.boot, readIndex, patienceMs)).rejects.toMatchObject({
     fault: { code: "peer.unreachable" },
   });
   resolve();

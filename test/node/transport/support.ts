@@ -5,6 +5,7 @@ import type { Appraisal, BootProof } from "../../../node/src/runtime/attestation
 import type { PeerAddress, PeerRequest, PeerResponse } from "../../../node/src/runtime/ports.ts";
 import { type BootIdentity, createBootIdentity } from "../../../node/src/transport/identity.ts";
 import { openPeers, type PeersOptions } from "../../../node/src/transport/peers.ts";
+import { patienceMs } from "../../support/patience.ts";
 import { recordingLog } from "../../support/recorders.ts";
 import { sha256 } from "../consensus/support.ts";
 
@@ -43,6 +44,14 @@ export const appraisal: Appraisal = {
   deviceId: "de".repeat(32),
   tcbStatus: "UpToDate",
   advisoryIds: [],
+};
+
+/** No connection ends because the machine is slow. A test of one of these limits sets its own. */
+const patientLimits = {
+  connectMs: patienceMs,
+  helloMs: patienceMs,
+  verifyMs: patienceMs,
+  silenceMs: patienceMs,
 };
 
 export type TestPeer = Awaited<ReturnType<typeof startPeer>>;
@@ -92,6 +101,7 @@ export async function startPeer(self: MemberId, options: Partial<PeersOptions> =
     },
     observe: () => undefined,
     ...options,
+    limits: { ...patientLimits, ...options.limits },
   });
   onTestFinished(() => peers.close());
   const boot: Boot = { member: self, bootKey: identity.bootKey };
@@ -124,7 +134,7 @@ export async function introduce(...members: readonly TestPeer[]): Promise<void> 
   await eventually(() => members.every(({ connected }) => connected.length === members.length - 1));
 }
 
-export async function eventually(isSo: () => boolean, timeoutMs = 60_000): Promise<void> {
+export async function eventually(isSo: () => boolean, timeoutMs = patienceMs): Promise<void> {
   await vi.waitFor(
     () => {
       if (!isSo()) throw new Error(`it did not come about within ${timeoutMs} ms: ${isSo}`);

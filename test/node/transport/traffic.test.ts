@@ -4,6 +4,7 @@ import { mandate, term } from "../../../node/src/consensus/state/ids.ts";
 import { createMetrics } from "../../../node/src/telemetry/metrics.ts";
 import { createBootIdentity } from "../../../node/src/transport/identity.ts";
 import { createTraffic } from "../../../node/src/transport/traffic.ts";
+import { patienceMs } from "../../support/patience.ts";
 import { helloOf, knockAs, nowhere } from "./stranger.ts";
 import { alice, bob, carol, digest, eventually, introduce, proofOf, startPeer } from "./support.ts";
 
@@ -15,7 +16,7 @@ test("what one member has sent is what the other has received, kind by kind", as
   await introduce(a, b);
   b.answers.current = async () => ({ kind: "read-index", index: 1, term: term(1) });
   for (let sent = 0; sent < 3; sent += 1) a.peers.send(b.boot, confidence);
-  await a.peers.request(b.boot, { kind: "read-index" }, 10_000);
+  await a.peers.request(b.boot, { kind: "read-index" }, patienceMs);
 
   const [withBob, withAlice] = [a.peers.traffic(bob), b.peers.traffic(alice)];
   const [said, onPing, answer] = ["confidence", "request-read-index", "response-read-index"];

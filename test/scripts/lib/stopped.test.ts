@@ -1,7 +1,7 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { existsSync } from "node:fs";
-import { expect, onTestFinished, test, vi } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { isStopped, stopped } from "../../../scripts/lib/stopped.ts";
 
 const isKnown = existsSync("/proc/self/task");
@@ -17,7 +17,7 @@ test.runIf(isKnown)("a process has stopped when all of its threads have", async 
   await stopped(pid);
   expect(isStopped(pid)).toBe(true);
   child.kill("SIGCONT");
-  await vi.waitFor(() => expect(isStopped(pid)).toBe(false));
+  await expect.poll(() => isStopped(pid)).toBe(false);
 });
 
 test("nobody waits for a process that there is none of", async () => {

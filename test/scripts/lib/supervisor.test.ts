@@ -5,6 +5,7 @@ import { isRunning } from "../../../scripts/lib/identity.ts";
 import { createSupervisor, type Supervisor } from "../../../scripts/lib/supervisor.ts";
 import { becomes } from "../../../scripts/lib/wait.ts";
 import { temporaryFolder } from "../../support/folders.ts";
+import { patienceMs } from "../../support/patience.ts";
 import { program } from "./program.ts";
 
 const idle = "console.log('up'); setInterval(() => {}, 1000)";
@@ -31,14 +32,16 @@ async function start({ supervisor, log }: Watched, source: string): Promise<void
 
 async function startAndWait(watched: Watched, source: string): Promise<void> {
   await start(watched, source);
-  expect(await becomes(() => readFileSync(watched.log, "utf8").includes("up"), 10_000)).toBe(true);
+  expect(await becomes(() => readFileSync(watched.log, "utf8").includes("up"), patienceMs)).toBe(
+    true,
+  );
 }
 
 test("a part that ends by itself is reported with the end of its log", async () => {
   const watched = await supervise();
   await start(watched, "console.error('the disk is on fire'); process.exit(3)");
 
-  expect(await becomes(() => watched.lines.length > 0, 10_000)).toBe(true);
+  expect(await becomes(() => watched.lines.length > 0, patienceMs)).toBe(true);
   expect(watched.lines[0]).toMatch(/^part ended with exit code 3; its log is .*part\.log$/m);
   expect(watched.lines[0]).toContain("the disk is on fire");
   expect(() => watched.supervisor.requireRunning("part")).toThrow("the disk is on fire");
@@ -61,7 +64,7 @@ test("a part that was replaced is started again, but not for ever", async () => 
   await start(watched, `process.exit(${restartCode})`);
 
   const gaveUp = () => watched.lines.some((line) => line.includes("exit code 75"));
-  expect(await becomes(gaveUp, 15_000)).toBe(true);
+  expect(await becomes(gaveUp, patienceMs)).toBe(true);
   const restarts = watched.lines.filter((line) => line.includes("starting it again"));
   expect(restarts).toHaveLength(5);
 });
@@ -94,10 +97,10 @@ test("a part that is suspended hears SIGTERM all the same", async () => {
   await startAndWait(watched, idle);
   watched.supervisor.signal("part", "SIGSTOP");
 
-  const startedMs = performance.now();
-  await watched.supervisor.stop(["part"], 10_000);
+  // Longer than the test may take, so that SIGKILL cannot be what ends the part.
+  await watched.supervisor.stop(["part"], 3_600_000);
 
-  expect(performance.now() - startedMs).toBeLessThan(10_000);
+  expect(watched.supervisor.isRunning("part")).toBe(false);
 });
 
 test("nothing is started once the supervisor is closed", async () => {

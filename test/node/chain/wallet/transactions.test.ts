@@ -3,12 +3,12 @@ import { keccak256 } from "viem";
 import { afterEach, expect, test } from "vitest";
 import type { ChainOptions } from "../../../../node/src/chain/chain.ts";
 import { ClusterError } from "../../../../node/src/errors.ts";
+import { patience } from "../../../support/patience.ts";
 import { recordingLog } from "../../../support/recorders.ts";
 import { type RpcProxy, startRpcProxy, type Tamper } from "../../../support/rpcProxy.ts";
 import { bootKeyOf, startWorld, type World } from "../nodes.ts";
 
 const stops: (() => Promise<unknown>)[] = [];
-const patience = { timeout: 15_000, interval: 10 };
 
 afterEach(async () => {
   for (const stop of stops.splice(0).reverse()) await stop();

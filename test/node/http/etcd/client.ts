@@ -5,10 +5,11 @@ import { fromJson, toJson } from "../../../../node/src/http/etcd/json.ts";
 import { begin, streams } from "../../../../node/src/http/etcd/streams.ts";
 import type { Service } from "../../../../node/src/runtime/service.ts";
 import { loneStore } from "../../../support/loneStore.ts";
+import { patienceMs } from "../../../support/patience.ts";
 import { fixture } from "../fixture.ts";
 
 export const base64 = (text: string) => Buffer.from(text).toString("base64");
-export const patience = { timeout: 10_000, interval: 5 };
+export const patience = { timeout: patienceMs, interval: 5 };
 
 type Asking = { readonly signal?: AbortSignal; readonly caller?: string | null };
 

@@ -63,6 +63,6 @@ test("a change is told to many watchers of a large key over many turns, not in o
     if (told.length < count) setImmediate(next);
   };
   next();
-  await expect.poll(() => told.length, { timeout: 20_000, interval: 5 }).toBe(count);
+  await expect.poll(() => told.length, { interval: 5 }).toBe(count);
   expect(new Set(told).size).toBeGreaterThan(count / 10);
 });

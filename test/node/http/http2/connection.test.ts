@@ -7,7 +7,7 @@ import {
   type SecureClientSessionOptions,
 } from "node:http2";
 import { createServer, connect as dial, type Socket } from "node:net";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { type Connection, openConnection } from "../../../../node/src/http/http2/connection.ts";
 import {
   codes,
@@ -27,7 +27,9 @@ import {
   type Stream,
   send,
 } from "../../../../node/src/http/http2/stream.ts";
+import { patienceMs } from "../../../support/patience.ts";
 import { listenLocally } from "../../../support/servers.ts";
+import { holdTimeouts } from "../../../support/timeouts.ts";
 
 const head = literal(":status", "200");
 
@@ -46,7 +48,7 @@ const echo = (stream: Stream): void => {
 type Answer = (stream: Stream, headers: Headers) => void;
 const silent: Answer = () => undefined;
 
-async function serve(answer: Answer, idleMs = 10_000, greetingMs = 10_000) {
+async function serve(answer: Answer, idleMs = patienceMs, greetingMs = patienceMs) {
   const connections: Connection[] = [];
   const sockets: Socket[] = [];
   const server = createServer((socket) => {
@@ -180,14 +182,20 @@ test("who leaves takes no further call, and ends with the last one", async () =>
 });
 
 test("a connection without calls ends after a while, and not during one", async () => {
-  const { port } = await serve((stream) => setTimeout(() => echo(stream), 600), 300);
+  holdTimeouts();
+  const idleMs = 300;
+  const { port } = await serve((stream) => {
+    vi.advanceTimersByTime(2 * idleMs);
+    echo(stream);
+  }, idleMs);
   const session = open(port);
   expect((await ask(session, head)).status).toBe("0");
+  vi.advanceTimersByTime(idleMs);
   if (!session.destroyed) await once(session, "close");
 });
 
 test("who does not end what all begin with is not waited for", async () => {
-  const { port } = await serve(silent, 10_000, 20);
+  const { port } = await serve(silent, patienceMs, 20);
   expect(farewellOf(await say(port, [preface.subarray(0, 10)]))).toBe(codes.none);
   expect(farewellOf(await say(port, [preface]))).toBe(codes.none);
 });
@@ -383,7 +391,7 @@ test("who asks on and on and reads nothing is cut off", async () => {
   socket.pause();
   const asking = setInterval(() => socket.writableNeedDrain || socket.write(pings), 1);
   onTestFinished(() => clearInterval(asking));
-  await expect.poll(() => sockets[0]?.destroyed, { timeout: 20_000 }).toBe(true);
+  await expect.poll(() => sockets[0]?.destroyed).toBe(true);
   socket.resume();
   expect(await isCut).toBe(true);
 });

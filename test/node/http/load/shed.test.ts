@@ -1,5 +1,5 @@
 /** What a server does that has no room for more calls, over a real port. */
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { overloaded } from "../../../../node/src/runtime/calls/calls.ts";
 import { held, increment, nextAnswer, start, untilClosed } from "../wire.ts";
 
@@ -120,7 +120,7 @@ test("a connection is of use again after a refusal, and after many", async () =>
 /** The service learns of the call only after the server has read it, so this tries repeatedly. */
 function letGoSoon(letGo: () => void): void {
   const timer = setInterval(letGo, 1);
-  setTimeout(() => clearInterval(timer), 1_000).unref();
+  onTestFinished(() => clearInterval(timer));
 }
 
 test("refusals are counted like other answers", async () => {

@@ -25,9 +25,7 @@ const entry: Omit<LogRecord, "content"> = {
 };
 
 async function cut(reason: string, counted: readonly string[]): Promise<void> {
-  await expect
-    .poll(() => counted, { timeout: 10_000 })
-    .toContain(`http_connections_dropped_total ${reason}`);
+  await expect.poll(() => counted).toContain(`http_connections_dropped_total ${reason}`);
 }
 
 test("a client that sends requests and takes no answer is cut before it is far ahead", async () => {

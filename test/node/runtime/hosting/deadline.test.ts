@@ -39,10 +39,10 @@ test("what ends in time returns or throws as it would alone, and leaves the rest
 });
 
 test("what runs within another one ends with it", () => {
-  expect(withDeadline(1_000, () => withDeadline(1_000, () => 5) + 1)).toBe(6);
-  const endless = () => withDeadline(50, () => withDeadline(1_000, forever));
+  expect(withDeadline(60_000, () => withDeadline(60_000, () => 5) + 1)).toBe(6);
+  const endless = () => withDeadline(50, () => withDeadline(60_000, forever));
   expect(endless).toThrow(DeadlineError);
-  expect(withDeadline(1_000, () => 7)).toBe(7);
+  expect(withDeadline(60_000, () => 7)).toBe(7);
 });
 
 function forever(): never {

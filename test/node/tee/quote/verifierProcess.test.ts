@@ -4,10 +4,9 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import type { SignatureQuestion } from "../../../../node/src/tee/quote/quoteSignatures.ts";
 import { createVerifierProcess } from "../../../../node/src/tee/quote/verifierProcess.ts";
 import { temporaryFolder } from "../../../support/folders.ts";
+import { patience } from "../../../support/patience.ts";
 
 const question = { quote: "00", root: "00", atSeconds: 0, collateral: {} } as SignatureQuestion;
-
-const patience = { timeout: 20_000 };
 
 function processOf(program?: string, limits: { silenceMsMax?: number; idleMs?: number } = {}) {
   const created = createVerifierProcess({

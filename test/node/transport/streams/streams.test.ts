@@ -7,6 +7,7 @@ import { bootKey } from "../../../../node/src/consensus/state/ids.ts";
 import { createBootIdentity, tlsOptions } from "../../../../node/src/transport/identity.ts";
 import { defaultLimits } from "../../../../node/src/transport/limits.ts";
 import { createDial } from "../../../../node/src/transport/streams/dial.ts";
+import { patienceMs } from "../../../support/patience.ts";
 import { listenLocally } from "../../../support/servers.ts";
 import { alice, bob, carol, eventually, introduce, startPeer } from "../support.ts";
 import { call, echo, received, type Side, serve, startPair, startSide } from "./support.ts";
@@ -93,7 +94,7 @@ test("a program that does not read holds up its sender, but neither the channel 
   // The rest is in the kernel's buffers.
   expect(taken()).toBeLessThan(bytes / 2);
   b.answers.current = async () => ({ kind: "service", answer: new Uint8Array() });
-  await expect(a.peers.request(b.boot, { kind: "read-index" }, 10_000)).resolves.toBeDefined();
+  await expect(a.peers.request(b.boot, { kind: "read-index" }, patienceMs)).resolves.toBeDefined();
 
   await once(server.resume(), "end");
   expect(server.bytesRead).toBe(bytes);

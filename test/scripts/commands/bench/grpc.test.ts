@@ -11,6 +11,7 @@ import {
   frame,
 } from "../../../../scripts/commands/bench/load/etcd/frames.ts";
 import { runWatchers } from "../../../../scripts/commands/bench/load/etcd/watchers.ts";
+import { pauseUntil } from "../../../support/pauses.ts";
 
 const message = Buffer.from([0, 0, 0, 0, 2, 7, 7]);
 
@@ -53,6 +54,7 @@ test("each connection calls again and again; an answer without a message is a fa
     turn += 1;
     stream.end(turn % 2 === 0 ? message : undefined);
   });
+  pauseUntil(() => turn > 20);
   const result = await runCalls({ url, operation: "txn", connections: 3, seconds: 2 });
   const answered = Math.round(result.perSecond * result.elapsedSeconds);
   expect(answered).toBeGreaterThan(3);
@@ -72,6 +74,7 @@ test("the next key is put once all watchers have seen the last", async () => {
     stream.end(message);
     for (const each of watching) each.write(message);
   });
+  pauseUntil(() => puts > 3);
   const order = { leader: url, follower: url, connections: 4, seconds: 0.3 };
   const { perSecond, elapsedSeconds, failed } = await runWatchers(order);
   expect(watching).toHaveLength(4);

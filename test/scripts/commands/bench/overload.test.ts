@@ -6,6 +6,8 @@ import {
 import { runClosedLoop } from "../../../../scripts/commands/bench/load/closedLoop.ts";
 import { runOpenLoop } from "../../../../scripts/commands/bench/load/openLoop.ts";
 import { runProbe } from "../../../../scripts/commands/bench/load/probe.ts";
+import { patienceMs } from "../../../support/patience.ts";
+import { pauseUntil } from "../../../support/pauses.ts";
 import { serveHttp } from "../../../support/servers.ts";
 
 const wire =
@@ -31,7 +33,7 @@ test("what is no HTTP answer is named", () => {
   );
 });
 
-const load = { perSecond: 500, seconds: 0.2, connections: 10, depthMax: 1, timeoutMs: 2_000 };
+const load = { perSecond: 500, seconds: 0.2, connections: 10, depthMax: 1, timeoutMs: patienceMs };
 
 test("an open loop goes on sending while no answer comes, until all connections wait", async () => {
   const url = await serveHttp(() => undefined);
@@ -78,9 +80,12 @@ test("a closed loop leaves nothing to be answered later", async () => {
       answered += 1;
     });
   });
+  // The load lasts until a client has had an answer: only then does it send a second request.
+  const connections = 4;
+  pauseUntil(() => answered > connections);
   const result = await runClosedLoop({
     targets: [{ url, method: "POST", body: null }],
-    connections: 4,
+    connections,
     seconds: 0.2,
   });
   expect(result.perSecond).toBeGreaterThan(0);
@@ -96,7 +101,12 @@ test("a probe tells which terms it saw, and how often it was answered", async ()
     term = 8;
     response.writeHead(200, { "content-length": Buffer.byteLength(body) }).end(body);
   });
-  const result = await runProbe({ urls: [url], perSecond: 50, seconds: 0.2, timeoutMs: 500 });
+  const result = await runProbe({
+    urls: [url],
+    perSecond: 50,
+    seconds: 0.2,
+    timeoutMs: patienceMs,
+  });
   expect(result).toMatchObject({ asked: 10, answered: 10, terms: [7, 8] });
   expect(result.latencyMs.p99).toBeGreaterThan(0);
 });

@@ -13,10 +13,10 @@ import { reportRecovery } from "../../../../scripts/commands/bench/recovery/repo
 import type { Subject } from "../../../../scripts/commands/bench/subject.ts";
 import { ownersAreKnown } from "../../../../scripts/testbed/network/owner.ts";
 import { listen } from "../../../../scripts/testbed/network/peerProxy.ts";
+import { patience } from "../../../support/patience.ts";
 import { serveHttp } from "../../../support/servers.ts";
 
 const host = "127.0.0.1";
-const patience = { timeout: 5_000 };
 
 const acknowledges: RequestListener = (_request, response) => void response.end('{"at": 7}');
 const refuses: RequestListener = (_request, response) => void response.writeHead(503).end("{}");

@@ -71,8 +71,7 @@ test("it signs in once permissions are on, and again when its certificate is rev
   await asRoot("etcdserverpb.Auth/UserAdd", { name: "root", options: { no_password: true } });
   await asRoot("etcdserverpb.Auth/UserGrantRole", { user: "root", role: "root" });
   await asRoot("etcdserverpb.Auth/AuthEnable", {});
-  const signedIn = () =>
-    expect.poll(() => put("/members/app/a"), { timeout: 20_000 }).toBe("stored");
+  const signedIn = () => expect.poll(() => put("/members/app/a")).toBe("stored");
   await signedIn();
   await asRoot("etcdserverpb.Auth/UserChangePassword", { name: "root", password: "another" });
   await signedIn();

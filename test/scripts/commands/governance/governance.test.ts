@@ -20,6 +20,7 @@ import { openOutbox } from "../../../../scripts/testbed/chain/outbox.ts";
 import { type Anvil, startAnvil } from "../../../support/anvil.ts";
 import { temporaryFolder } from "../../../support/folders.ts";
 import { deployMembership } from "../../../support/membership.ts";
+import { patienceMs } from "../../../support/patience.ts";
 
 const ether = 10n ** 18n;
 const days = 86_400;
@@ -272,7 +273,7 @@ test("a stake's reward is claimed, and the stake withdrawn after its cool-down",
   const paid = { from: other, to: parts.staking, value: "0xde0b6b3a7640000" };
   const hash = await anvil.rpc("eth_sendTransaction", [paid]);
   // anvil answers before it mines, and the days must pass after that.
-  await vi.waitUntil(() => anvil.rpc("eth_getTransactionReceipt", [hash]), 30_000);
+  await vi.waitUntil(() => anvil.rpc("eth_getTransactionReceipt", [hash]), patienceMs);
   await pass(14 * days);
   expect((await look("show", developer)).document).toMatchObject({ rewardWei: ether });
   expect(await actAs(other, "claim", developer)).toMatchObject({ exitCode: 0 });

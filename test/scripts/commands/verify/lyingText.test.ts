@@ -4,6 +4,7 @@ import { intelRoot } from "../../../../node/src/tee/quote/intelRoot.ts";
 import { examine } from "../../../../scripts/commands/verify/examine.ts";
 import { gather } from "../../../../scripts/commands/verify/gather.ts";
 import { tableOf } from "../../../../scripts/commands/verify/report.ts";
+import { patienceMs } from "../../../support/patience.ts";
 import { serveHttp } from "../../../support/servers.ts";
 import { onChain, records, statusBy } from "./samples.ts";
 
@@ -21,8 +22,8 @@ test("a lying node neither paints over the verdict nor adds one", async () => {
     response.writeHead(isStatus ? 200 : 500).end(JSON.stringify(lie));
   });
   const cluster = { ...onChain, members: records.map((record) => ({ ...record, endpoint })) };
-  const gathered = await gather(cluster, { nodeUrl: null, timeoutMs: 5_000 });
-  const examination = { cluster, nodeUrl: null, timeoutMs: 5_000, words: [] };
+  const gathered = await gather(cluster, { nodeUrl: null, timeoutMs: patienceMs });
+  const examination = { cluster, nodeUrl: null, timeoutMs: patienceMs, words: [] };
   const table = tableOf({
     verdict: await examine(gathered, { ...examination, standards: {} as never }),
     place: {

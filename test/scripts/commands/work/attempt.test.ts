@@ -14,8 +14,10 @@ test("a job tells its progress, and ends at its deadline also when no member ans
     deadline: 1,
     requirements: { cpu: 1, memoryMb: 1 },
   });
-  const speak = async (route: string, body: object) => {
+  const speak = async (route: string, body: { readonly state?: string }) => {
     if (route.endsWith("/claim")) return { fence: 1, leaseMs: 30, job };
+    // The members fall silent only once the job runs, however long it takes to start.
+    if (body.state === "preparing") return { leaseMs: 30, wanted: "run" };
     signs.push(body);
     throw new UnansweredError("nobody is there", { outcome: "indefinite", idempotencyKey: null });
   };

@@ -16,6 +16,7 @@ import { receiptVerifierAbi } from "../../../../scripts/testbed/chain/receiptVer
 import { type Deployment, setUp } from "../../../../scripts/testbed/chain/setup.ts";
 import { retire, takeBack } from "../../../../scripts/testbed/chain/tokens.ts";
 import { type Anvil, startAnvil } from "../../../support/anvil.ts";
+import { patienceMs } from "../../../support/patience.ts";
 import { type Simulator, startSimulator } from "../../../support/simulator.ts";
 
 let anvil: Anvil;
@@ -36,7 +37,7 @@ function run(nodeCount: number, contract: string | null): Promise<Deployment> {
   const agents = simulator.sockets
     .slice(0, nodeCount)
     .map((socket, position) => ({ name: `node${position + 1}`, endpoint: socket }));
-  return setUp({ rpcUrl: anvil.url, agents, contract, timeoutMs: 10_000 });
+  return setUp({ rpcUrl: anvil.url, agents, contract, timeoutMs: patienceMs });
 }
 
 const questions = {

@@ -7,10 +7,10 @@ import {
   type PeerProxy,
   startPeerProxy,
 } from "../../../../scripts/testbed/network/peerProxy.ts";
+import { patience } from "../../../support/patience.ts";
 
 const host = "127.0.0.1";
 const cut = { ...openLink, cut: true };
-const patience = { timeout: 5_000 };
 
 type Side = { readonly socket: Socket; received(): string; ended(): boolean };
 type World = {
@@ -125,12 +125,19 @@ test("what is slow one way is overtaken by what is sent later the other way", as
   const { proxy, dial } = await startWorld();
   const { dialler, listener } = await dial();
   await vi.waitFor(() => expect(listener()).toBeDefined(), patience);
-  proxy.link(0, 1).set({ ...openLink, delayMs: 1_000 });
+  vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout", "performance"] });
+  onTestFinished(() => void vi.useRealTimers());
+  // Each check of `waitFor` advances the clock a little, but never this far.
+  const delayMs = 2 * patience.timeout;
+  proxy.link(0, 1).set({ ...openLink, delayMs });
   dialler.socket.write("first");
   listener()?.socket.write("second");
   await vi.waitFor(() => expect(dialler.received()).toBe("second"), patience);
   expect(listener()?.received()).toBe("");
-  await vi.waitFor(() => expect(listener()?.received()).toBe("first"), patience);
+  await vi.waitFor(() => {
+    vi.advanceTimersByTime(delayMs);
+    expect(listener()?.received()).toBe("first");
+  }, patience);
 });
 
 test("much more than a link holds passes whole", async () => {

@@ -5,6 +5,7 @@ import { engineAt, unframed } from "../../../../../node/src/services/deployments
 import { findWorkloadHost } from "../../../../../node/src/services/deployments/member/findWorkloadHost.ts";
 import { networksOf } from "../../../../../node/src/services/deployments/member/networks.ts";
 import { temporaryFolder } from "../../../../support/folders.ts";
+import { patienceMs } from "../../../../support/patience.ts";
 
 async function engineThat(answers: RequestListener): Promise<string> {
   const folder = temporaryFolder();
@@ -38,14 +39,24 @@ test("a refusal has the engine's own words", async () => {
 });
 
 test.each([
-  ["breaks off", ({ socket }) => socket.destroy(), /^the engine at \/.*: socket hang up$/],
-  ["says nothing", () => undefined, /^the engine at \/.*: it was silent for 50 ms$/],
-  ["answers with no JSON", (_, response) => response.end("<html>"), /GET \/info with no JSON$/],
-] satisfies [string, RequestListener, RegExp][])(
+  [
+    "breaks off",
+    ({ socket }) => socket.destroy(),
+    /^the engine at \/.*: socket hang up$/,
+    patienceMs,
+  ],
+  ["says nothing", () => undefined, /^the engine at \/.*: it was silent for 50 ms$/, 50],
+  [
+    "answers with no JSON",
+    (_, response) => response.end("<html>"),
+    /GET \/info with no JSON$/,
+    patienceMs,
+  ],
+] satisfies [string, RequestListener, RegExp, number][])(
   "one that %s is away",
-  async (_, does, message) => {
+  async (_, does, message, silenceMsMax) => {
     const engine = engineAt(await engineThat(does));
-    const asked = engine.json("GET", "/info", { silenceMsMax: 50 });
+    const asked = engine.json("GET", "/info", { silenceMsMax });
     await expect(asked).rejects.toMatchObject({
       status: 0,
       message: expect.stringMatching(message),

@@ -16,9 +16,10 @@ import {
 } from "../../../../../node/src/services/deployments/member/guard.ts";
 import { flags } from "../../../../../node/src/services/deployments/member/startGuard.ts";
 import { temporaryFolder } from "../../../../support/folders.ts";
+import { patienceMs } from "../../../../support/patience.ts";
 
 const label = "dstack-cluster.node=1";
-const patience = { timeout: 20_000, interval: 50 };
+const patience = { timeout: patienceMs, interval: 50 };
 const hour = 3_600_000;
 
 type Container = { readonly Id: string; readonly Labels: object; readonly Command: string };
@@ -27,15 +28,25 @@ type Container = { readonly Id: string; readonly Labels: object; readonly Comman
 async function guardOn(containers: readonly Container[]) {
   const folder = temporaryFolder();
   const removed: string[] = [];
+  // Serialized beforehand: on a busy machine that takes longer than the guard waits for a response.
+  const serialized = containers.map((each) => ({
+    ...each,
+    json: Buffer.from(JSON.stringify(each)),
+  }));
   const server = createServer((request, response) => {
     const { pathname, searchParams } = new URL(request.url ?? "", "http://engine");
     if (request.method === "DELETE") removed.push(pathname);
     const { label: wanted = [] } = JSON.parse(searchParams.get("filters") ?? "{}");
-    const listed = containers.filter(({ Labels }) => {
+    const listed = serialized.filter(({ Labels }) => {
       const all = Object.entries(Labels).flatMap(([name, value]) => [name, `${name}=${value}`]);
       return wanted.every((each: string) => all.includes(each));
     });
-    response.end(JSON.stringify(pathname === "/containers/json" ? listed : []));
+    response.write("[");
+    for (const [position, { json }] of (pathname === "/containers/json" ? listed : []).entries()) {
+      if (position > 0) response.write(",");
+      response.write(json);
+    }
+    response.end("]");
   });
   const socket = join(folder, "engine.sock");
   await new Promise<void>((resolve) => server.listen(socket, resolve));

@@ -3,13 +3,14 @@ import { createServer as createTcpServer, type Socket } from "node:net";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { EngineError } from "../../../../../node/src/services/deployments/member/engine.ts";
 import { checkOf } from "../../../../../node/src/services/deployments/member/health.ts";
+import { patienceMs } from "../../../../support/patience.ts";
 import { listenLocally, portOf } from "../../../../support/servers.ts";
 
 const { signal } = new AbortController();
 type Asked = Parameters<typeof checkOf>;
 const ask = (health: Asked[0], its: Asked[1]) => checkOf(health, its)(signal);
 
-const often = { everyMs: 100, timeoutMs: 200, failuresMax: 3, startMs: 0 };
+const often = { everyMs: 100, timeoutMs: patienceMs, failuresMax: 3, startMs: 0 };
 const port = 8_000;
 const http = (path: string) => ({ kind: "http" as const, port, path, ...often });
 const server = createServer(({ url, headers }, response) => {
@@ -51,7 +52,7 @@ test("a server that answers only to its own name is asked by that name", async (
 test.each([
   [http("/404"), "port 8000: /404 answered 404"],
   [http("/500"), "port 8000: /500 answered 500"],
-  [http("/"), "no answer in 200 ms"],
+  [{ ...http("/"), timeoutMs: 200 }, "no answer in 200 ms"],
   [
     { kind: "tcp" as const, ...often, port: 1 },
     "port 1: no answer; expected the container to listen at 0.0.0.0:1",
@@ -96,7 +97,7 @@ test("a command that hangs is not started again before it has ended", async () =
         signal?.addEventListener("abort", () => reject(signal.reason));
       }),
   };
-  const health = { kind: "exec" as const, command: ["pg_isready"], ...often };
+  const health = { kind: "exec" as const, command: ["pg_isready"], ...often, timeoutMs: 200 };
   const check = checkOf(health, { ...reached(), engine });
   await expect(check(signal)).rejects.toThrow("no answer in 200 ms");
   await expect(check(signal)).rejects.toThrow("pg_isready has not ended since an earlier check");
