@@ -1,7 +1,7 @@
 /** A benchmark while members fail: it still ends, and leaves nothing behind. */
 import { expect, test } from "vitest";
-import { getJson, type Status } from "../support/clients.ts";
-import { useCluster } from "../support/cluster.ts";
+import { getJson } from "../support/clients.ts";
+import { leaderPosition, useCluster } from "../support/cluster.ts";
 
 type Shown = {
   readonly running: { readonly id: string } | null;
@@ -30,8 +30,7 @@ async function keysAt(position: number): Promise<number> {
 }
 
 test("it outlives its leader, and ends without the member that measured", async () => {
-  const { leader } = await getJson<Status>(`${url(0)}/status`);
-  const leading = cluster.nodes.findIndex((node) => node.url === leader?.endpoint);
+  const leading = await leaderPosition(cluster);
   const [one, other] = [0, 1, 2].filter((position) => position !== leading) as [number, number];
   const outlived = await begin(one);
   await cluster.kill(leading, "SIGKILL");

@@ -8,7 +8,7 @@ import { jobAddressesOf } from "../../scripts/testbed/chain/jobBook.ts";
 import { openOutbox } from "../../scripts/testbed/chain/outbox.ts";
 import { freePlace, runScript, startArgs } from "../scripts/commands/start/command.ts";
 import { startAnvil } from "../support/anvil.ts";
-import { getJson, type Status } from "../support/clients.ts";
+import { getJson, leaderSeenBy, type Status } from "../support/clients.ts";
 import { answerOf } from "../support/commandLine.ts";
 
 type Answer = Readonly<Record<string, string>>;
@@ -120,12 +120,12 @@ test("what a vote decides is followed by running members, and shown with who vot
     voters: [{ side: "for", weight: `${200_000n * ether}` }],
   });
 
-  const { leader } = await getJson<Status>(`${urls[0]}/status`);
-  const first = urls.indexOf(leader?.endpoint ?? "");
+  const leader = await leaderSeenBy(urls[0] ?? "");
+  const first = urls.indexOf(leader);
   await run("fault", "kill", "leader", ...at);
   const follower = urls[(first + 1) % urls.length];
   const leads = async () => (await getJson<Status>(`${follower}/status`)).leader?.endpoint ?? null;
-  await expect.poll(leads, soon).toSatisfy((its) => its !== null && its !== leader?.endpoint);
+  await expect.poll(leads, soon).toSatisfy((its) => its !== null && its !== leader);
 });
 
 test("a node joins a cluster whose contract votes own by the proposal that `join` names, and leaves without", async () => {

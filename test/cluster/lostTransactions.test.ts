@@ -8,8 +8,8 @@ import { afterAll, expect, test } from "vitest";
 import { rpcUrlOf } from "../../scripts/testbed/cluster/node.ts";
 import { findBasePort } from "../../scripts/testbed/cluster/ports.ts";
 import { rpc } from "../support/anvil.ts";
-import { getJson, increment, type Status } from "../support/clients.ts";
-import { useCluster } from "../support/cluster.ts";
+import { getJson, increment } from "../support/clients.ts";
+import { leaderPosition, useCluster } from "../support/cluster.ts";
 import { startRpcProxy, type Tamper } from "../support/rpcProxy.ts";
 
 const basePort = await findBasePort(3);
@@ -31,8 +31,7 @@ const losing: Tamper = async ({ method, params }, answer) => {
 };
 
 test("after eight seconds of lost transactions a leader is there within seconds, for little money", async () => {
-  await expect.poll(leader).toBeGreaterThanOrEqual(0);
-  const leading = await leader();
+  const leading = await leaderPosition(cluster);
   const survivors = cluster.nodes.filter((_, position) => position !== leading);
   const wallets = await Promise.all(survivors.map(({ url }) => walletAt(url)));
   const before = await Promise.all(wallets.map(balanceOf));
@@ -49,11 +48,6 @@ test("after eight seconds of lost transactions a leader is there within seconds,
     expect(Number(balance - (after[at] ?? 0n))).toBeLessThan(Number(balance) / 100);
   }
 });
-
-async function leader(): Promise<number> {
-  const { leader } = await getJson<Status>(`${cluster.nodes[0]?.url}/status`);
-  return cluster.nodes.findIndex(({ url }) => url === leader?.endpoint);
-}
 
 async function walletAt(url: string): Promise<string> {
   const { node } = await getJson<{ readonly node: { readonly wallet: string } }>(`${url}/status`);

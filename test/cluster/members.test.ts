@@ -11,7 +11,14 @@ import type { Cluster } from "../../scripts/testbed/cluster/handle.ts";
 import { startCluster } from "../../scripts/testbed/cluster/launch.ts";
 import { findBasePort } from "../../scripts/testbed/cluster/ports.ts";
 import { readRecord } from "../../scripts/testbed/cluster/record.ts";
-import { type Counter, getJson, increment, type Load, startLoad } from "../support/clients.ts";
+import {
+  type Counter,
+  getJson,
+  increment,
+  type Load,
+  leaderSeenBy,
+  startLoad,
+} from "../support/clients.ts";
 import { temporaryFolder } from "../support/folders.ts";
 
 type Status = {
@@ -51,9 +58,8 @@ function urlsOf(cluster: Cluster): readonly string[] {
 
 async function leaderPosition(cluster: Cluster): Promise<number> {
   const [first = ""] = urlsOf(cluster);
-  await expect.poll(async () => (await statusAt(first)).leader, patience).not.toBeNull();
-  const { leader } = await statusAt(first);
-  return cluster.nodes.findIndex(({ url }) => url === leader?.endpoint);
+  const leader = await leaderSeenBy(first);
+  return cluster.nodes.findIndex(({ url }) => url === leader);
 }
 
 /** Waits until every member lists the same ones: a leader, and followers. */

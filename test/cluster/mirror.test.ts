@@ -7,7 +7,8 @@ import { addressOf, signCall } from "../../node/src/services/signed.ts";
 import type { Cluster } from "../../scripts/testbed/cluster/handle.ts";
 import { startCluster } from "../../scripts/testbed/cluster/launch.ts";
 import { findBasePort } from "../../scripts/testbed/cluster/ports.ts";
-import { getJson, type Status } from "../support/clients.ts";
+import { getJson } from "../support/clients.ts";
+import { leaderPosition } from "../support/cluster.ts";
 import { createServer, findPostgres, type Server } from "../support/postgres.ts";
 import { freePort } from "../support/processes.ts";
 
@@ -125,8 +126,7 @@ test("a database thrown away in the middle, and a killed leader, leave no gap an
   await createJobs(2);
   await server.throwAway();
   await createJobs(2);
-  const { leader } = await getJson<Status>(`${cluster.nodes[0]?.url}/status`);
-  const leads = cluster.nodes.findIndex(({ url }) => url === leader?.endpoint);
+  const leads = await leaderPosition(cluster);
   await cluster.kill(leads, "SIGKILL");
   await server.begin();
   await createJobs(2);

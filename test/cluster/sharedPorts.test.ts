@@ -8,6 +8,7 @@ import { join } from "node:path";
 import { afterAll, expect, test, vi } from "vitest";
 import { call, received } from "../node/transport/streams/support.ts";
 import { useCluster } from "../support/cluster.ts";
+import { patienceMs } from "../support/patience.ts";
 
 const positions = [0, 1, 2];
 const folder = mkdtempSync(join(tmpdir(), "shared-ports-"));
@@ -41,7 +42,7 @@ const cluster = useCluster({
   }),
 });
 
-const soon = <Result>(check: () => Promise<Result>) => vi.waitFor(check, { timeout: 30_000 });
+const soon = <Result>(check: () => Promise<Result>) => vi.waitFor(check, patienceMs);
 
 /** The slot that a node has told its own program. */
 async function slotOf(position: number): Promise<string | undefined> {

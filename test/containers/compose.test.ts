@@ -3,6 +3,7 @@ import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { rpcEndpoint } from "../../node/src/chain/endpoints/rpc.ts";
+import { leaderSeenBy } from "../support/clients.ts";
 import { type Ended, program, succeed } from "../support/commandLine.ts";
 import { sharedFolder } from "../support/folders.ts";
 import { docker, openProject, type Project } from "./project.ts";
@@ -214,9 +215,7 @@ async function incrementOnce(url: string, key: string): Promise<unknown> {
 
 /** Position of the leader. */
 async function leaderOf(url: string): Promise<number> {
-  const answer = await fetch(`${url}/status`);
-  const status = (await answer.json()) as { leader: { endpoint: string } | null };
-  return project.urls.indexOf(status.leader?.endpoint ?? "");
+  return project.urls.indexOf(await leaderSeenBy(url));
 }
 
 type Binding = { readonly HostIp: string };

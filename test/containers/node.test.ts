@@ -27,7 +27,7 @@ test("without its settings it says at once what it lacks, each by name", async (
       });
     });
   await expect(container.start()).rejects.toThrow("failed to start");
-  await expect.poll(() => log, { timeout: 10_000 }).toContain("CONTRACT_ADDRESS");
+  await expect.poll(() => log).toContain("CONTRACT_ADDRESS");
   expect(log).toContain("RPC_URLS");
 });
 

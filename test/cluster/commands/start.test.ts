@@ -16,6 +16,7 @@ import {
   startArgs,
   stillRunning,
 } from "../../scripts/commands/start/command.ts";
+import { patienceMs } from "../../support/patience.ts";
 
 test("a cluster counts until Ctrl-C, and goes on counting at the next start", async () => {
   const place = await freePlace();
@@ -94,7 +95,7 @@ test("what a killed starter leaves behind is named by the next start, and ended 
 
   const starter = Number(/starter, pid (\d+)/.exec(again.output)?.[1]);
   process.kill(starter, "SIGKILL");
-  expect(await becomes(() => identityOf(starter) === null, 5_000)).toBe(true);
+  expect(await becomes(() => identityOf(starter) === null, patienceMs)).toBe(true);
   const afterKill = await runScript("start", startArgs(place));
   expect(afterKill.output).toMatch(/was killed and left behind: chain \(pid \d+\), .*node1 \(pid/);
   expect(afterKill.output).toContain(`npx dstack-cluster stop --data-dir ${place.dataDir}`);
@@ -158,5 +159,5 @@ test("a start whose shell is killed stops by itself", async () => {
 
   shell.kill("SIGKILL");
 
-  expect(await becomes(() => stillRunning(processes).length === 0, 10_000)).toBe(true);
+  expect(await becomes(() => stillRunning(processes).length === 0, patienceMs)).toBe(true);
 });

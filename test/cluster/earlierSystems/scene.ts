@@ -19,6 +19,7 @@ import type { Cluster } from "../../../scripts/testbed/cluster/handle.ts";
 import { startCluster } from "../../../scripts/testbed/cluster/launch.ts";
 import { findBasePort } from "../../../scripts/testbed/cluster/ports.ts";
 import { type Anvil, startAnvil } from "../../support/anvil.ts";
+import { leaderSeenBy } from "../../support/clients.ts";
 import { createServer, findPostgres, type Server } from "../../support/postgres.ts";
 import { freePort } from "../../support/processes.ts";
 
@@ -153,7 +154,6 @@ export const atEach = (path: string): Promise<Json[]> =>
   Promise.all([here, there, third].map((at) => read(path, at)));
 
 export async function leader(): Promise<number> {
-  await soon(async () => (await read("/status")).leader).not.toBeNull();
-  const { endpoint } = (await read("/status")).leader;
+  const endpoint = await leaderSeenBy(urlOf(here));
   return cluster.nodes.findIndex(({ url }) => url === endpoint);
 }

@@ -3,10 +3,10 @@ import { execFile, spawn } from "node:child_process";
 import { promisify } from "node:util";
 import { Etcd3 } from "etcd3";
 import { afterAll, expect, test } from "vitest";
-import { getJson, type Status } from "../../support/clients.ts";
-import { useCluster } from "../../support/cluster.ts";
+import { leaderPosition, useCluster } from "../../support/cluster.ts";
+import { patienceMs } from "../../support/patience.ts";
 
-const patience = { timeout: 20_000, interval: 50 };
+const patience = { timeout: patienceMs, interval: 50 };
 const cluster = useCluster();
 const clients: Etcd3[] = [];
 
@@ -111,8 +111,7 @@ test("a watch sees each change once, in order, also after its member and the lea
       .toBe(true);
   };
   for (let at = 0; at < 50; at += 1) await write();
-  const { leader } = await getJson<Status>(`${urls()[0]}/status`);
-  const leading = urls().indexOf(leader?.endpoint ?? "");
+  const leading = await leaderPosition(cluster);
   // The writer's own member keeps running: it has to find the next leader by itself.
   for (const position of new Set([1, leading === 0 ? 2 : leading])) {
     await cluster.kill(position, "SIGKILL");

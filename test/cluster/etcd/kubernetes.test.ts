@@ -11,8 +11,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { afterAll, describe, expect, test } from "vitest";
-import { getJson, type Status } from "../../support/clients.ts";
-import { useCluster } from "../../support/cluster.ts";
+import { leaderPosition, useCluster } from "../../support/cluster.ts";
 
 const programs = ["kube-apiserver", "kube-controller-manager", "kube-scheduler"] as const;
 const isInstalled = programs.every((name) => spawnSync(name, ["--version"]).status === 0);
@@ -97,8 +96,7 @@ describe.runIf(isInstalled)("a Kubernetes control plane", { timeout: 900_000 }, 
     };
     await expect.poll(scheduled, patience).toBeGreaterThan(0);
 
-    const statuses = await Promise.all(urls().map((url) => getJson<Status>(`${url}/status`)));
-    const leader = statuses.findIndex(({ role }) => role === "leader");
+    const leader = await leaderPosition(cluster);
     await cluster.kill(leader, "SIGKILL");
     const sinceMs = Date.now();
     await expect.poll(scheduled, patience).toBe(podCount);

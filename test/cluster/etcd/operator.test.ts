@@ -5,10 +5,11 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import { Etcd3 } from "etcd3";
 import { expect, test } from "vitest";
-import { getJson, type Status } from "../../support/clients.ts";
+import { leaderSeenBy } from "../../support/clients.ts";
 import { useCluster } from "../../support/cluster.ts";
+import { patienceMs } from "../../support/patience.ts";
 
-const patience = { timeout: 20_000, interval: 50 };
+const patience = { timeout: patienceMs, interval: 50 };
 const execute = promisify(execFile);
 const hasEtcdctl = await execute("etcdctl", ["version"]).then(
   () => true,
@@ -19,7 +20,7 @@ const rateLimit = 100;
 const cluster = useCluster({ nodeEnvironment: { RATE_LIMIT: String(rateLimit) } });
 
 const urls = () => cluster.nodes.map(({ url }) => url);
-const leaderUrl = async () => (await getJson<Status>(`${urls()[0]}/status`)).leader?.endpoint ?? "";
+const leaderUrl = () => leaderSeenBy(urls()[0] ?? "");
 const base64 = (text: string) => Buffer.from(text).toString("base64");
 
 async function post(url: string, path: string, body: object, signal?: AbortSignal) {

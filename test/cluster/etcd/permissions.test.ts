@@ -54,7 +54,7 @@ test("nobody has any right before root has given one, and a stranger never", asy
   // A node that lags accepts the old tokens until it has caught up.
   for (const former of [shared, root]) {
     const asked = async () => (await call("kv/range", { key }, former)).status;
-    await expect.poll(asked, { timeout: 10_000 }).toBe(401);
+    await expect.poll(asked).toBe(401);
   }
 });
 
@@ -135,7 +135,7 @@ test("neither the log nor a receipt tells a value to who may not read it", async
   ).entries;
   const written = entries.find(({ content }) => JSON.stringify(content).includes("secrets/db"));
   const receipt = (token?: string) => shown(`/receipts/${written?.index}`, token);
-  await expect.poll(async () => (await receipt()).status, { timeout: 20_000 }).toBe(200);
+  await expect.poll(async () => (await receipt()).status).toBe(200);
   const hex = Buffer.from(secret).toString("hex");
   expect((await receipt()).text).not.toContain(hex);
   expect((await receipt(root)).text).toContain(hex);
@@ -165,7 +165,7 @@ test("a watch ends with the right to it, and a client that signs in needs no mor
     const seen: string[] = [];
     watcher.on("put", ({ value }) => seen.push(value.toString()));
     await ada.put("app/b").value("1");
-    await expect.poll(() => seen, { timeout: 10_000 }).toEqual(["1"]);
+    await expect.poll(() => seen).toEqual(["1"]);
     await root.user("ada").removeRole("app");
     await root.put("app/b").value("2");
     await expect(ada.get("app/b").string()).rejects.toThrow("permission denied");

@@ -10,7 +10,7 @@ import { main as store } from "../../../scripts/commands/store/main.ts";
 import type { Cluster } from "../../../scripts/testbed/cluster/handle.ts";
 import { startCluster } from "../../../scripts/testbed/cluster/launch.ts";
 import { findBasePort } from "../../../scripts/testbed/cluster/ports.ts";
-import { getJson, type Status } from "../../support/clients.ts";
+import { leaderSeenBy } from "../../support/clients.ts";
 import { seed } from "../../support/seed.ts";
 import { anyCall, type Call } from "./calls.ts";
 
@@ -60,13 +60,13 @@ async function ask(url: string, [path, body]: Call) {
 }
 
 test.skipIf(etcdProgram() === null)("every answer is etcd's own", async () => {
-  const { leader } = await getJson<Status>(`${cluster.nodes[0]?.url}/status`);
+  const leader = await leaderSeenBy(cluster.nodes[0]?.url ?? "");
   const theirs = new URL(etcd?.write(await etcd.leader()).url ?? "").origin;
   // Comes last, because such a lease ends after two seconds: earlier, each cluster would end it between other calls.
   const shortLease: Call = ["lease/grant", { ID: "77", TTL: "-1" }];
   const calls = [...fc.sample(anyCall, { numRuns: callCount, seed }), shortLease];
   for (const [at, call] of calls.entries()) {
-    const [our, their] = [await ask(leader?.endpoint ?? "", call), await ask(theirs, call)];
+    const [our, their] = [await ask(leader, call), await ask(theirs, call)];
     expect(our, `seed ${seed}, call ${at}: ${JSON.stringify(call)}`).toEqual(their);
   }
 });

@@ -13,8 +13,7 @@ import { ask } from "../../../scripts/commands/chaos/clients/etcd.ts";
 import { follow } from "../../../scripts/commands/chaos/clients/storeClients.ts";
 import { createChanges } from "../../../scripts/commands/chaos/judge/changes.ts";
 import { becomes } from "../../../scripts/lib/wait.ts";
-import { getJson, type Status } from "../../support/clients.ts";
-import { useCluster } from "../../support/cluster.ts";
+import { leaderPosition, useCluster } from "../../support/cluster.ts";
 
 const patience = { timeout: 60_000, interval: 50 };
 /** The maximum in one transaction, including the key that counts the batches. */
@@ -44,12 +43,6 @@ async function write(nth: number): Promise<void> {
   expect(isWritten, `batch ${nth}`).toBe(true);
 }
 
-async function leaderAt(): Promise<number> {
-  const asked = cluster.nodes.map(({ url }) => getJson<Status>(`${url}/status`));
-  const { leader } = await Promise.any(asked);
-  return cluster.nodes.findIndex(({ url }) => url === leader?.endpoint);
-}
-
 async function killAndRestart(position: number): Promise<void> {
   await cluster.kill(position, "SIGKILL");
   await cluster.restart(position);
@@ -65,18 +58,19 @@ test("100,000 changes reach each watch once, in order, over lost leaders and mem
   );
   const leaders: number[] = [];
   const loseLeader = async () => {
-    const leader = await leaderAt();
+    const leader = await leaderPosition(cluster);
     leaders.push(leader);
     await killAndRestart(leader);
   };
   /** The others notice only its silence. When it continues, another one leads. */
   const slowSpell = async () => {
-    const leader = await leaderAt();
+    const leader = await leaderPosition(cluster);
     leaders.push(leader);
     await cluster.kill(leader, "SIGSTOP");
     setTimeout(() => void cluster.kill(leader, "SIGCONT"), 3_000);
   };
-  const loseFollower = async () => killAndRestart(((await leaderAt()) + 1) % nodes.length);
+  const loseFollower = async () =>
+    killAndRestart(((await leaderPosition(cluster)) + 1) % nodes.length);
   const events = [loseLeader, loseFollower, slowSpell, loseLeader];
   const every = Math.floor(batchCount / (events.length + 1));
   for (let nth = 1; nth <= batchCount; nth += 1) {

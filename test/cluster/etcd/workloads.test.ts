@@ -18,9 +18,10 @@ import { readRecord } from "../../../scripts/testbed/cluster/record.ts";
 import type { Identity } from "../../support/authority.ts";
 import { useCluster } from "../../support/cluster.ts";
 import { program } from "../../support/commandLine.ts";
+import { patienceMs } from "../../support/patience.ts";
 
 const base64 = (text: string) => Buffer.from(text).toString("base64");
-const patience = { timeout: 30_000, interval: 200 };
+const patience = { timeout: patienceMs, interval: 200 };
 const ROOT_PASSWORD = await hashPassword("of the measured text");
 const nodeEnvironment = { ROOT_PASSWORD, CHAIN_POLL_MS: "500" };
 const cluster = useCluster({ tls: true, nodeEnvironment });

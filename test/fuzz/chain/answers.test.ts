@@ -8,14 +8,13 @@ import type { ClusterChain } from "../../../node/src/chain/chain.ts";
 import { ChainError } from "../../../node/src/chain/errors.ts";
 import { bootKey, mandate } from "../../../node/src/consensus/state/ids.ts";
 import { bootKeyOf, startWorld, type World } from "../../node/chain/nodes.ts";
+import { patienceMs } from "../../support/patience.ts";
 import { type RpcCall, type RpcProxy, startRpcProxy, type Tamper } from "../../support/rpcProxy.ts";
 import { type Change, change, changes, type Harm, harm, harms } from "../support/harm.ts";
 import { runs } from "../support/runs.ts";
 
 const callTimeoutMs = 150;
 const minedTimeoutMs = 200;
-/** Each call to the contract takes a few requests to the endpoint, in sequence. */
-const patienceMs = 10_000;
 const detailCharactersMax = 2_000;
 
 let world: World;

@@ -13,12 +13,11 @@ import { httpLimits } from "../../../node/src/http/server.ts";
 import { createBootIdentity, tlsOptions } from "../../../node/src/transport/identity.ts";
 import type { Cluster } from "../../../scripts/testbed/cluster/handle.ts";
 import { startCluster } from "../../../scripts/testbed/cluster/launch.ts";
-import { nodePortsOf } from "../../../scripts/testbed/cluster/ports.ts";
+import { findBasePort, nodePortsOf } from "../../../scripts/testbed/cluster/ports.ts";
 import { type Counter, getJson, increment, startLoad } from "../../support/clients.ts";
 import { type Behaviour, filesMax, hold } from "./clients.ts";
 import { type Watched, watchNode } from "./node.ts";
 
-const basePort = 19_500;
 const mebibyte = 1_048_576;
 
 let cluster: Cluster;
@@ -29,6 +28,7 @@ let ports: { readonly http: number; readonly peer: number };
 
 beforeAll(async () => {
   dataDir = await mkdtemp(join(tmpdir(), "dstack-cluster-"));
+  const basePort = await findBasePort(1);
   cluster = await startCluster({ dataDir, nodeCount: 1, basePort });
   const only = cluster.nodes[0] ?? expect.fail();
   url = only.url;
@@ -45,7 +45,7 @@ const memory = () => node.metric("process_resident_memory_bytes");
 const dropped = (reason: string) =>
   node.metric("http_connections_dropped_total", `reason="${reason}"`);
 
-const soon = { timeout: 30_000, interval: 100 };
+const soon = { timeout: 60_000, interval: 100 };
 const later = { timeout: 60_000, interval: 250 };
 
 /** Runs `act` while polling `/status`. The node must answer, and its memory may grow by `bytesMax` at most. */

@@ -1,7 +1,6 @@
 /** A client that sends any bytes, and reads everything that the server returns. */
 import { connect } from "node:net";
-
-const patienceMs = 15_000;
+import { patienceMs } from "../../support/patience.ts";
 
 /**
  * Sends each of `pieces` in a separate write, and resolves with all that the server sends until it closes.

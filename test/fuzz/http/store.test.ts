@@ -136,7 +136,7 @@ test("frames of HTTP/2 that are broken end their own connection, and no other", 
   );
   expect(target.logged()).toEqual([]);
   await put("still/there");
-  await expect.poll(() => watcher.keys(), { timeout: 5_000 }).toContain("still/there");
+  await expect.poll(() => watcher.keys()).toContain("still/there");
 });
 
 function open(session: ClientHttp2Session, path: string): ClientHttp2Stream {
@@ -179,7 +179,7 @@ test("watches that come and go in thousands, or never read, keep nothing from th
   const watcher = watch(first);
   await watcher.created;
   await put("storm/begins");
-  await expect.poll(() => watcher.keys(), { timeout: 5_000 }).toContain("storm/begins");
+  await expect.poll(() => watcher.keys()).toContain("storm/begins");
   for (const [nth, session] of others.entries()) {
     const stream = open(session, "etcdserverpb.Watch/Watch");
     for (let watch_id = 1; watch_id <= 1_000; watch_id += 1) {
@@ -192,7 +192,7 @@ test("watches that come and go in thousands, or never read, keep nothing from th
   }
   const keys = Array.from({ length: 200 }, (_, nth) => `storm/${nth}`);
   for (const key of keys) await put(key, "x".repeat(10_000));
-  await expect.poll(() => watcher.keys().length, { timeout: 20_000 }).toBe(keys.length + 1);
+  await expect.poll(() => watcher.keys().length).toBe(keys.length + 1);
   expect(watcher.keys()).toEqual(["storm/begins", ...keys]);
   expect(target.logged()).toEqual([]);
 }, 90_000);

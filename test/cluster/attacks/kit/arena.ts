@@ -17,7 +17,13 @@ import {
   pccsPortOf,
 } from "../../../../scripts/testbed/cluster/ports.ts";
 import { readRecord } from "../../../../scripts/testbed/cluster/record.ts";
-import { type Counter, getJson, increment, type Status } from "../../../support/clients.ts";
+import {
+  type Counter,
+  getJson,
+  increment,
+  leaderSeenBy,
+  type Status,
+} from "../../../support/clients.ts";
 import {
   type Attacker,
   bootWith,
@@ -108,8 +114,7 @@ function viewsOf(cluster: Cluster) {
   const { rpcUrl } = cluster;
 
   async function leader(): Promise<number> {
-    await expect.poll(async () => (await status(0)).leader, patience).not.toBeNull();
-    const endpoint = (await status(0)).leader?.endpoint;
+    const endpoint = await leaderSeenBy(url(0));
     return cluster.nodes.findIndex((one) => one.url === endpoint);
   }
 
