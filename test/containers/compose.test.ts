@@ -51,9 +51,14 @@ test("each node's token has the name of its service", async () => {
   }
 });
 
+// Their exit code reports the health of one moment, which may be that of an election.
+test.each(["status", "doctor"])("%s finds the project, and shows every node", async (command) => {
+  const { stdout, stderr } = await runInProject([command]);
+  expect(stderr).toBe(`Using Compose project ${project.name}\n`);
+  for (const service of services) expect(stdout).toContain(service);
+});
+
 test.each([
-  ["status"],
-  ["doctor"],
   ["store", "save", "keys.jsonl"],
   ["deployment", "list"],
   ["governance", "list"],
