@@ -44,7 +44,7 @@ export type Host = {
   /** The leader's URL. */
   readonly leader: () => string | null;
   readonly cluster: () => Cluster;
-  /** Milliseconds, for measuring durations. */
+  /** Processor time in milliseconds, for measuring commands. */
   readonly nowMs: () => number;
   /** Runs a service's code, so marked that leftovers can be traced to the service. It may be cut off anywhere. */
   readonly within: <Result>(

@@ -27,8 +27,14 @@ export const within: Host["within"] = ({ name, options }, run) =>
   // Not the other way round: code that is ended would stay marked as running.
   atWork.run(name, options.endsSurely ? run : () => withDeadline(serviceMsMax, run));
 
-/** Slower commands are reported, as they block everything else on the leader. */
+/** Commands that take more processor time are reported, as they block everything else on the leader. */
 const commandMsMax = 50;
+
+/** Unlike the clock, this leaves out the time in which other processes had the processor. */
+function readProcessorMs(): number {
+  const { user, system } = process.threadCpuUsage();
+  return (user + system) / 1_000;
+}
 
 export type Noting = { readonly log: Pick<Log, "error">; readonly count: Count };
 
@@ -52,15 +58,20 @@ export function serviceHost({
   readonly log: Pick<Log, "warn" | "error">;
   readonly count: Count;
 }): Host {
+  /** A command's first run also compiles its code and its schemas. */
+  const warmedUp = new Set<string>();
   return {
     leader: () => url,
     cluster,
-    nowMs: () => performance.now(),
+    nowMs: readProcessorMs,
     within,
     onFailure: (service, what, error) => noteFailure({ log, count }, { service, what, error }),
     onTaken(service, what, ms) {
-      if (ms > commandMsMax)
-        log.warn({ service, what, ms }, "a service's command held up the leader");
+      const command = `${service} ${what}`;
+      if (!warmedUp.has(command)) warmedUp.add(command);
+      else if (ms > commandMsMax) {
+        log.warn({ service, what, ms: Math.round(ms) }, "a service's command held up the leader");
+      }
     },
   };
 }

@@ -89,3 +89,30 @@ test("the store changes only once a command has ended, so that none can be cut o
   expect(carryOut("POST /looks")).toMatchObject({ result: "200[2,1]" });
   expect(keysWritten()).toBe(2);
 });
+
+function warningHost() {
+  const warnings: unknown[] = [];
+  const host = serviceHost({
+    url: "http://leader.test",
+    cluster: () => expect.unreachable(),
+    log: { warn: (fields) => void warnings.push(fields), error: () => undefined },
+    count: () => undefined,
+  });
+  return { host, warnings };
+}
+
+test("a slow command is reported from its second run on", () => {
+  const { host, warnings } = warningHost();
+  for (const ms of [200, 50, 51]) host.onTaken("rows", "POST /row", ms);
+  host.onTaken("rows", "POST /looks", 200);
+  expect(warnings).toEqual([{ service: "rows", what: "POST /row", ms: 51 }]);
+});
+
+test("time without the processor does not make a command slow", () => {
+  const { host, warnings } = warningHost();
+  host.onTaken("rows", "POST /row", 0);
+  const beganMs = host.nowMs();
+  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 100);
+  host.onTaken("rows", "POST /row", host.nowMs() - beganMs);
+  expect(warnings).toEqual([]);
+});
