@@ -1,5 +1,6 @@
 /** A real cluster: anvil, the simulator and three node processes, under several faults. */
 
+import { randomUUID } from "node:crypto";
 import { expect, test } from "vitest";
 import {
   type Counter,
@@ -11,13 +12,14 @@ import {
 } from "../support/clients.ts";
 import { leaderPosition, useCluster } from "../support/cluster.ts";
 
-const cluster = useCluster();
+// On a slow machine the leader may change at any time, and an election may take long.
+const cluster = useCluster({ nodeEnvironment: { CALL_MS_MAX: "60000" } });
 const urls = () => cluster.nodes.map(({ url }) => url);
 const positions = [0, 1, 2] as const;
 
 test("every node takes an increment, and every node reads them all", async () => {
   const before = await read(0);
-  for (const url of urls()) await increment(url, { by: 2 });
+  for (const url of urls()) await increment(url, { by: 2, key: randomUUID() });
   for (const position of positions) expect((await read(position)).value).toBe(before.value + 6);
 });
 
@@ -84,7 +86,7 @@ test("a restart of all three keeps the value", async () => {
   await Promise.all(positions.map((position) => cluster.restart(position)));
   await cluster.waitUntilServing(60_000);
   for (const position of positions) expect((await read(position)).value).toBe(before.value);
-  expect((await increment(url(2))).value).toBe(before.value + 1);
+  expect((await increment(url(2), { key: randomUUID() })).value).toBe(before.value + 1);
 });
 
 const url = (position: number): string => cluster.nodes[position]?.url ?? "";
