@@ -221,7 +221,7 @@ test("a member is taken out, cannot come back, and the others serve on", async (
   const names = async () => {
     const looked = await run("doctor", "--dir", deployment, "--json");
     const checks = JSON.parse(looked.stdout) as readonly { readonly check: string }[];
-    return checks.flatMap(({ check }) => /^(.*) \(?slot.*: gas$/.exec(check)?.[1] ?? []).sort();
+    return checks.flatMap(({ check }) => /^(.*): gas$/.exec(check)?.[1] ?? []).sort();
   };
   await expect.poll(names, patience).toEqual(["node1", "node2"]);
   expect((await get(`${machines?.urls[0]}/health`, 2_000)).status).toBe(200);
