@@ -33,7 +33,7 @@ export function createStepReporter(): Reporter {
       for (const module of modules) {
         if (!["queued", "pending"].includes(module.state())) continue;
         const file = module.relativeModuleId;
-        emitFailure(`${file}: did not finish`, unhandled[0], file);
+        emitFailure(`${file}: did not finish`, { message: "its process ended before its tests did" }, file);
       }
     },
   };

@@ -64,7 +64,7 @@ test("a program that a script leaves behind does not keep the run from ending", 
   expect((await together(["test:orphan"], cwd)).code).toBe(0);
 });
 
-test("failed tests and files that cannot be loaded are repeated at the end, each with its command", async () => {
+test("failed tests, broken files and crashes are repeated at the end, each with its command", async () => {
   const cwd = temporaryFolder();
   symlinkSync(resolve("node_modules"), join(cwd, "node_modules"));
   const files = {
@@ -72,6 +72,7 @@ test("failed tests and files that cannot be loaded are repeated at the end, each
       import { createStepReporter } from ${JSON.stringify(resolve("scripts/build/steps/vitestReporter.ts"))};
       export default { cacheDir: "cache", test: { globals: true, reporters: ["minimal", createStepReporter()] } };`,
     "sum.test.js": `test("adds", () => expect(1 + 1).toBe(3)); test("passes", () => {});`,
+    "crash.test.js": `test("dies", () => process.kill(process.pid, "SIGKILL"));`,
     "broken.test.js": `throw new Error("cannot be loaded");`,
   };
   for (const [name, text] of Object.entries(files)) writeFileSync(join(cwd, name), text);
@@ -82,6 +83,7 @@ test("failed tests and files that cannot be loaded are repeated at the end, each
   expect(ending).toMatch(
     /^ {2}broken.test.js\n +cannot be loaded\n.* npx vitest run broken.test.js$/m,
   );
+  expect(ending).toContain("\n  crash.test.js: did not finish\n");
   expect(tallyOf(stdout)).toEqual({ passed: 1, failed: 1 });
   expect(code).toBe(1);
 });
