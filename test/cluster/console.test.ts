@@ -18,6 +18,7 @@ import { type OpenLevers, openLevers } from "../../scripts/testbed/network/lever
 import { launchBrowser, noBrowser, seriousIn } from "../support/browser.ts";
 import { getJson, increment, leaderSeenBy } from "../support/clients.ts";
 import { marketAt } from "../support/market.ts";
+import { patienceMs } from "../support/patience.ts";
 
 const positions = [0, 1, 2] as const;
 const views = [
@@ -291,7 +292,7 @@ test("a vote is cast by the browser's wallet, and counted", async () => {
   const page = await browser.newPage({ viewport: { width: 1_200, height: 800 } });
   const { contract } = cluster.deployment;
   const { address } = developmentGovernanceOf(contract);
-  const rpc = rpcEndpoint(cluster.rpcUrl, 0, 10_000);
+  const rpc = rpcEndpoint(cluster.rpcUrl, 0, patienceMs);
   const chain = ["--rpc", cluster.rpcUrl];
   await page.goto(`${url(0)}/#governance`);
   await page.getByText("No votes govern this cluster yet.").waitFor();

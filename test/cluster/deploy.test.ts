@@ -13,6 +13,7 @@ import { get } from "../../scripts/lib/get.ts";
 import { type Anvil, startAnvil } from "../support/anvil.ts";
 import { attempt } from "../support/commandLine.ts";
 import { deployKms, type Kms } from "../support/kms.ts";
+import { patienceMs } from "../support/patience.ts";
 import { type Simulator, startSimulator } from "../support/simulator.ts";
 import { type Machines, startMachines } from "./deployment/machines.ts";
 import { importKeystore, type Keystore } from "./deployment/operator.ts";
@@ -51,7 +52,7 @@ const deploy = (...args: readonly string[]) =>
   run("deploy", "--yes", ...places(), ...operator.options, ...args);
 
 async function allServe(among: Machines | undefined): Promise<void> {
-  const serves = async (url: string) => (await get(`${url}/health`, 2_000)).status === 200;
+  const serves = async (url: string) => (await get(`${url}/health`, patienceMs)).status === 200;
   const all = () => Promise.all((among?.urls ?? []).map((url) => serves(url).catch(() => false)));
   await expect.poll(all, patience).toEqual([true, true, true]);
 }
@@ -63,7 +64,7 @@ type Status = {
 
 async function statusOf(name: string): Promise<Status> {
   const url = machines?.urls[Number(name.slice(-1)) - 1];
-  return JSON.parse((await get(`${url}/status`, 2_000)).text) as Status;
+  return JSON.parse((await get(`${url}/status`, patienceMs)).text) as Status;
 }
 
 const run = (...args: readonly string[]) => runWith({ ETH_RPC_URL: anvil.url }, ...args);
@@ -224,7 +225,7 @@ test("a member is taken out, cannot come back, and the others serve on", async (
     return checks.flatMap(({ check }) => /^(.*): gas$/.exec(check)?.[1] ?? []).sort();
   };
   await expect.poll(names, patience).toEqual(["node1", "node2"]);
-  expect((await get(`${machines?.urls[0]}/health`, 2_000)).status).toBe(200);
+  expect((await get(`${machines?.urls[0]}/health`, patienceMs)).status).toBe(200);
 
   await takesBack(4);
   await machines?.restart("node3");

@@ -11,6 +11,7 @@ import { openOutbox } from "../../scripts/testbed/chain/outbox.ts";
 import { freePlace, startArgs } from "../scripts/commands/start/command.ts";
 import { getJson } from "../support/clients.ts";
 import { answerOf } from "../support/commandLine.ts";
+import { patienceMs } from "../support/patience.ts";
 
 const run = (...args: readonly string[]) => answerOf<Record<string, string>>(args);
 
@@ -33,7 +34,7 @@ test("what the book's owner deploys, scales and removes comes to the members in 
   expect(await run(...follow)).toEqual({ book, owner });
 
   const image = `shop@sha256:${"4f".repeat(32)}`;
-  const outbox = await openOutbox(rpcEndpoint(rpcUrl, 0, 10_000), owner);
+  const outbox = await openOutbox(rpcEndpoint(rpcUrl, 0, patienceMs), owner);
   const call = (name: "deploy" | "setReplicas" | "remove", ...args: unknown[]) => {
     const data = AbiFunction.encodeData(
       AbiFunction.fromAbi(deploymentBookAbi, name),

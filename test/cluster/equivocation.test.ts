@@ -18,6 +18,7 @@ import { guestSocket } from "../../scripts/testbed/cluster/layout.ts";
 import { readRecord } from "../../scripts/testbed/cluster/record.ts";
 import { getJson, increment, type Status } from "../support/clients.ts";
 import { useCluster } from "../support/cluster.ts";
+import { patienceMs } from "../support/patience.ts";
 
 const cluster = useCluster();
 const url = (position: number): string => cluster.nodes[position]?.url ?? "";
@@ -69,7 +70,7 @@ async function reportFor(position: number, pair: readonly [Checkpoint, Checkpoin
     checkpointWords(b),
     (await sign(b)) as `0x${string}`,
   ]);
-  const rpc = rpcEndpoint(cluster.rpcUrl, 0, 5_000);
+  const rpc = rpcEndpoint(cluster.rpcUrl, 0, patienceMs);
   const [from] = (await rpc.call("eth_accounts", [])) as readonly string[];
   const transaction = { from, to: contract, data, gas: "0x7a120" };
   const sent = await rpc.call("eth_sendTransaction", [transaction]);

@@ -10,6 +10,7 @@ import { freePlace, runScript, startArgs } from "../scripts/commands/start/comma
 import { startAnvil } from "../support/anvil.ts";
 import { getJson, leaderSeenBy, type Status } from "../support/clients.ts";
 import { answerOf } from "../support/commandLine.ts";
+import { patienceMs } from "../support/patience.ts";
 
 type Answer = Readonly<Record<string, string>>;
 const ether = 10n ** 18n;
@@ -35,7 +36,7 @@ async function startGoverned() {
 
 /** Stakes so many tokens that one account decides alone. */
 async function startVoting({ at, rpcUrl }: Awaited<ReturnType<typeof startGoverned>>) {
-  const rpc = rpcEndpoint(rpcUrl, 0, 10_000);
+  const rpc = rpcEndpoint(rpcUrl, 0, patienceMs);
   const pass = async (seconds: number) => {
     await rpc.call("evm_increaseTime", [seconds]);
     await rpc.call("evm_mine", []);
@@ -64,12 +65,12 @@ test("members follow no governance of another chain, and another one only in pla
   );
   await elsewhere.stop();
 
-  const outbox = await openOutbox(rpcEndpoint(rpcUrl, 0, 10_000), developer);
+  const outbox = await openOutbox(rpcEndpoint(rpcUrl, 0, patienceMs), developer);
   const founder = `0x${"f0".repeat(20)}`;
   const [token, other] = governanceOf(contract, founder, pace);
   for (const { data } of [token, other]) {
     await outbox.send("create it", { to: factory, data });
-    await outbox.settled(10_000);
+    await outbox.settled(patienceMs);
   }
   await expect(follow(other.address)).rejects.toThrow("expected --replace");
   const replaced = await follow(other.address, "--replace");

@@ -28,6 +28,7 @@ import { jobAddressesOf } from "../../scripts/testbed/chain/jobBook.ts";
 import { guestSocket } from "../../scripts/testbed/cluster/layout.ts";
 import { readRecord } from "../../scripts/testbed/cluster/record.ts";
 import { useCluster } from "../support/cluster.ts";
+import { patienceMs } from "../support/patience.ts";
 import { printsVariables } from "../support/printsVariables.ts";
 import { testWorkflows } from "./jobs/workflows.ts";
 
@@ -121,7 +122,7 @@ test("variables are sealed to no key but one that a member vouches for", async (
   const members = cluster.nodes.map(({ url }) => url);
   const privateKey = `0x${"c1".repeat(32)}`;
   const market = await openMarket({ members, signer: privateKey, contract: null });
-  const rpc = rpcEndpoint(cluster.rpcUrl, 0, 10_000);
+  const rpc = rpcEndpoint(cluster.rpcUrl, 0, patienceMs);
   const stranger = walletOf(Buffer.from("5c".repeat(32), "hex"));
   const publicKey = "ab".repeat(32);
   const { chainId, contract, address } = market;
@@ -249,7 +250,7 @@ async function openScene() {
   const open = (byte: string) =>
     openMarket({ members, signer: `0x${byte.repeat(32)}`, contract: null });
   const [ann, bob, creator] = [await open("a1"), await open("b0"), await open("c1")];
-  const rpc = rpcEndpoint(cluster.rpcUrl, 0, 10_000);
+  const rpc = rpcEndpoint(cluster.rpcUrl, 0, patienceMs);
   const account = accountOf(`0x${"c1".repeat(32)}`, rpc);
   const { jobBook: book } = jobAddressesOf(creator.contract);
   await endow(account, rpc);

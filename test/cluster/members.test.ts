@@ -20,6 +20,7 @@ import {
   startLoad,
 } from "../support/clients.ts";
 import { temporaryFolder } from "../support/folders.ts";
+import { patienceMs } from "../support/patience.ts";
 
 type Status = {
   readonly role: string;
@@ -82,14 +83,14 @@ async function agreeOnMembers(cluster: Cluster): Promise<void> {
 
 async function revokeTokenOf(cluster: Cluster, position: number): Promise<void> {
   const { rpcUrl, deployment, layout } = cluster;
-  const rpc = rpcEndpoint(rpcUrl, 0, 5_000);
+  const rpc = rpcEndpoint(rpcUrl, 0, patienceMs);
   const { nodes = [] } = readRecord(layout.record) ?? {};
   const { contract } = deployment;
   const { tokenId } = await membershipReader(rpc, contract).node(nodes[position]?.wallet ?? "");
   const outbox = await openOutbox(rpc);
   const data = AbiFunction.encodeData(AbiFunction.fromAbi(membershipAbi, "revoke"), [tokenId]);
   await outbox.send("revoke a token", { to: contract, data });
-  await outbox.settled(5_000);
+  await outbox.settled(patienceMs);
 }
 
 async function acknowledges(load: Load, more: number): Promise<void> {
@@ -211,7 +212,7 @@ test("a node that ends before it is a member returns its token, and the next one
 
   expect(await cluster.join()).toBe(2);
   const { rpcUrl, deployment } = cluster;
-  const reader = membershipReader(rpcEndpoint(rpcUrl, 0, 5_000), deployment.contract);
+  const reader = membershipReader(rpcEndpoint(rpcUrl, 0, patienceMs), deployment.contract);
   expect(await reader.tokenCount()).toBe(3n);
   expect(await reader.spareTokens(await reader.owner(), 3)).toEqual([2n]);
 });

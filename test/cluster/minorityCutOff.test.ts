@@ -14,6 +14,7 @@ import { layoutOf } from "../../scripts/testbed/cluster/layout.ts";
 import { type OpenLevers, openLevers } from "../../scripts/testbed/network/levers.ts";
 import { getJson, increment, type Status } from "../support/clients.ts";
 import { useCluster } from "../support/cluster.ts";
+import { patienceMs } from "../support/patience.ts";
 
 /** On an idle machine it takes about 2 to 6 s. */
 const servedWithinMs = 60_000;
@@ -54,7 +55,7 @@ test.for([
 /** Earlier votes may still be on their way to the chain, so this waits until the leader has stayed for two blocks. */
 async function untilCalm(): Promise<void> {
   const all = cluster.positions();
-  const rpc = rpcEndpoint(cluster.rpcUrl, 0, 5_000);
+  const rpc = rpcEndpoint(cluster.rpcUrl, 0, patienceMs);
   for (let last = -1; ; ) {
     await cluster.waitUntilServing(servedWithinMs);
     const [mandate, head] = [await mandateAt(all), await headOf(rpc)];

@@ -8,6 +8,7 @@ import type { Command } from "../../scripts/lib/child.ts";
 import { findBasePort, nodePortsOf } from "../../scripts/testbed/cluster/ports.ts";
 import { type Counter, getJson, increment, type Status } from "../support/clients.ts";
 import { useCluster } from "../support/cluster.ts";
+import { patienceMs } from "../support/patience.ts";
 
 type Row = { readonly endpoint: string; readonly wallet: string; readonly role: string };
 
@@ -26,7 +27,7 @@ const cluster = useCluster({
 
 const urlOf = (position: number): string => cluster.nodes[position]?.url ?? "";
 const ask = (method: string, ...params: readonly unknown[]) =>
-  rpcEndpoint(cluster.rpcUrl, 0, 5_000).call(method, params);
+  rpcEndpoint(cluster.rpcUrl, 0, patienceMs).call(method, params);
 const isServing = async (url: string) => (await fetch(`${url}/health`).catch(() => null))?.ok;
 
 async function restartThird(environment: Readonly<Record<string, string>>): Promise<void> {

@@ -15,6 +15,7 @@ import { type Market, openMarket } from "../../scripts/commands/work/market.ts";
 import { jobAddressesOf } from "../../scripts/testbed/chain/jobBook.ts";
 import { startAnvil } from "../support/anvil.ts";
 import { useCluster } from "../support/cluster.ts";
+import { patienceMs } from "../support/patience.ts";
 
 const patience = { timeout: 120_000, interval: 500 };
 const keyOf = (byte: string) => `0x${byte.repeat(32)}`;
@@ -42,7 +43,7 @@ const shown = ({ address }: Market) =>
   creator.ask<Worker>("GET /api/v1/workers/:address", { params: { address } });
 
 test("a worker that registers on the chain is known to the cluster, and present once it is heard", async () => {
-  const rpc = rpcEndpoint(cluster.rpcUrl, 0, 10_000);
+  const rpc = rpcEndpoint(cluster.rpcUrl, 0, patienceMs);
   const { jobBook } = jobAddressesOf(ann.contract);
   const source = { address: jobBook, events: bookEvents, startBlock: 0 };
   const params = { name: "jobbook" };
@@ -159,7 +160,7 @@ test("each job is counted by exactly one transaction, though leaders die before 
   await attempt(ann, shared, null);
   await attempt(bob, shared, 95);
   await attempt(ann, await createJob(ann), 80);
-  const rpc = rpcEndpoint(second.url, 0, 10_000);
+  const rpc = rpcEndpoint(second.url, 0, patienceMs);
   const account = accountOf(keyOf("c1"), rpc);
   await endow(account, rpc);
   const created = await createReputationBook({ market: creator, account, rpc });

@@ -7,6 +7,7 @@ import { rpcEndpoint } from "../../node/src/chain/endpoints/rpc.ts";
 import type { Command } from "../../scripts/lib/child.ts";
 import { getJson, type Status } from "../support/clients.ts";
 import { useCluster } from "../support/cluster.ts";
+import { patienceMs } from "../support/patience.ts";
 import { readWholeNumber } from "../support/seed.ts";
 
 const patience = { timeout: 60_000 };
@@ -72,7 +73,7 @@ const kills = readWholeNumber("KILLS", 4);
 test(
   "leaders that die between sending a transaction and noting it send each exactly once",
   async () => {
-    const rpc = rpcEndpoint(cluster.rpcUrl, 0, 5_000);
+    const rpc = rpcEndpoint(cluster.rpcUrl, 0, patienceMs);
     const paid = async () =>
       (await (await send("GET", "/paid")).json()) as { wallet?: string; paid: number };
     await send("POST", "/tell");

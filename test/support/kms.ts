@@ -7,6 +7,7 @@ import { developmentKmsAbi } from "../../scripts/testbed/chain/developmentKms.ts
 import { deployDevelopmentKms } from "../../scripts/testbed/chain/kms.ts";
 import type { Identity } from "../../simulator/src/simulator.ts";
 import type { Anvil } from "./anvil.ts";
+import { patienceMs } from "./patience.ts";
 
 export type Kms = {
   readonly address: string;
@@ -24,7 +25,7 @@ export async function deployKms(anvil: Anvil): Promise<Kms> {
   const { stdout } = await promisify(execFile)(process.execPath, program);
   const { deviceId, measurements } = JSON.parse(stdout) as Identity;
   const osImageHash = `0x${measurements.osImageHash}` as const;
-  const rpc = rpcEndpoint(anvil.url, 0, 10_000);
+  const rpc = rpcEndpoint(anvil.url, 0, patienceMs);
   const address = await deployDevelopmentKms(rpc, [osImageHash]);
   return {
     address,

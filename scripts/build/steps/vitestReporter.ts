@@ -33,7 +33,11 @@ export function createStepReporter(): Reporter {
       for (const module of modules) {
         if (!["queued", "pending"].includes(module.state())) continue;
         const file = module.relativeModuleId;
-        emitFailure(`${file}: did not finish`, { message: "its process ended before its tests did" }, file);
+        emitFailure(
+          `${file}: did not finish`,
+          { message: "its process ended before its tests did" },
+          file,
+        );
       }
     },
   };

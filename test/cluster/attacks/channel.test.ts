@@ -15,6 +15,7 @@ import { type Document, type Member, run } from "../../scripts/commands/verify/r
 import { increment as incrementAt } from "../../support/clients.ts";
 import { useCluster } from "../../support/cluster.ts";
 import { program } from "../../support/commandLine.ts";
+import { patienceMs } from "../../support/patience.ts";
 import { startClientProxy } from "./clientProxy.ts";
 import { patience } from "./kit/patience.ts";
 
@@ -67,7 +68,7 @@ async function increment(pin: string): Promise<string> {
 }
 
 async function counter(url = `https://${third.host}:${third.port}`): Promise<number> {
-  const answer = await get(`${url}/counter?consistency=linearizable`, 5_000);
+  const answer = await get(`${url}/counter?consistency=linearizable`, patienceMs);
   return (JSON.parse(answer.text) as { readonly value: number }).value;
 }
 
@@ -123,7 +124,7 @@ test("a call that was recorded cannot be made again", async () => {
   const recording = between.recorded().at(-1) ?? expect.unreachable();
   const value = await counter();
   const refused = async (): Promise<number> => {
-    const { text: metrics } = await get(`https://${third.host}:${third.port}/metrics`, 5_000);
+    const { text: metrics } = await get(`https://${third.host}:${third.port}/metrics`, patienceMs);
     const [, count] = /^.*connections_dropped_total{reason="handshake"} (\d+)/m.exec(metrics) ?? [];
     return Number(count ?? 0);
   };

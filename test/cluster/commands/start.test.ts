@@ -28,7 +28,7 @@ test("a cluster counts until Ctrl-C, and goes on counting at the next start", as
   for (const [position, url] of urls.entries()) expect(await increment(url)).toBe(position + 1);
   const processes = recordedProcesses(place);
   expect(stillRunning(processes)).toEqual(["chain", "simulator", "node1", "node2", "node3"]);
-  const governed = async () => (await get(`${urls[0]}/api/v1/governance`, 5_000)).text;
+  const governed = async () => (await get(`${urls[0]}/api/v1/governance`, patienceMs)).text;
   await expect.poll(governed, { timeout: 60_000 }).toContain('"SUSPECT_AFTER_MS":1000');
 
   first.process.kill("SIGINT");
@@ -60,7 +60,7 @@ test("a cluster that was started with TLS speaks it at the next start as well, a
   const first = launchScript("start", startArgs(place, "--nodes", "2", "--tls"));
   await prints(first, "Ctrl-C stops everything.");
   expect(first.output()).toContain(`curl -k -X POST ${url}/increment`);
-  const governed = await get(`${url}/api/v1/events/sources/clusterparams`, 5_000);
+  const governed = await get(`${url}/api/v1/events/sources/clusterparams`, patienceMs);
   expect(governed.status).toBe(200);
   first.process.kill("SIGINT");
   expect(await first.exited).toBe(0);
@@ -69,7 +69,7 @@ test("a cluster that was started with TLS speaks it at the next start as well, a
   await prints(second, "Ctrl-C stops everything.");
   const left = await runScript("leave", ["2", "--data-dir", place.dataDir]);
   expect(left).toMatchObject({ code: 0, output: expect.stringContaining("left: 1 member now") });
-  const { status, peer } = await get(`${url}/health`, 5_000);
+  const { status, peer } = await get(`${url}/health`, patienceMs);
   expect({ status, isSecure: peer !== null }).toEqual({ status: 200, isSecure: true });
   second.process.kill("SIGINT");
   expect(await second.exited).toBe(0);

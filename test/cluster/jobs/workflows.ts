@@ -19,6 +19,7 @@ import { keyIn } from "../../../scripts/lib/key.ts";
 import { headOf } from "../../../scripts/testbed/chain/blocks.ts";
 import { launchBrowser, noBrowser } from "../../support/browser.ts";
 import type { useCluster } from "../../support/cluster.ts";
+import { patienceMs } from "../../support/patience.ts";
 
 type Cluster = ReturnType<typeof useCluster>;
 
@@ -69,7 +70,7 @@ async function pipeline(cluster: Cluster): Promise<void> {
   const after = ["--after", first, "--after-state", "submitted"];
   const second = await post("--module", words, ...after, "--command", `${first}/mandelbrot.bmp`);
 
-  const rpc = rpcEndpoint(cluster.rpcUrl, 0, 10_000);
+  const rpc = rpcEndpoint(cluster.rpcUrl, 0, patienceMs);
   const head = await headOf(rpc);
   await tick(cluster, rpc);
   expect(await headOf(rpc)).toBeGreaterThan(head);

@@ -6,6 +6,7 @@ import fc from "fast-check";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { createTlsIdentity } from "../../../node/src/transport/identity.ts";
 import { get } from "../../../scripts/lib/get.ts";
+import { patienceMs } from "../../support/patience.ts";
 import { runs } from "../support/runs.ts";
 import { expectDocumented, readAnswers } from "./answers.ts";
 import { converse } from "./client.ts";
@@ -61,7 +62,7 @@ test("whatever bytes come, the server speaks TLS, says that it does, or hangs up
         else readAnswers(bytes).forEach(expectDocumented);
       }
       expect(target.logged()).toEqual([]);
-      const status = await inTime(() => get(`https://127.0.0.1:${target.port}/status`, 10_000));
+      const status = await inTime(() => get(`https://127.0.0.1:${target.port}/status`, patienceMs));
       expect(status.status).toBe(200);
     }),
     runs(60),

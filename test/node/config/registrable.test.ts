@@ -8,6 +8,7 @@ import { readConfig } from "../../../node/src/config/config.ts";
 import { bootKey } from "../../../node/src/consensus/state/ids.ts";
 import { type Anvil, startAnvil } from "../../support/anvil.ts";
 import { deployMembership } from "../../support/membership.ts";
+import { patienceMs } from "../../support/patience.ts";
 
 const wallet = `0x${"11".repeat(20)}`;
 const good = { endpoint: "http://10.0.0.1:8080", peerEndpoint: "10.0.0.1:9090" };
@@ -40,7 +41,7 @@ async function registers(endpoints: typeof good): Promise<boolean> {
   let refusal = "";
   const calls = createContractCalls(async ({ data }) => {
     const call = { from: wallet, to: contract, data };
-    const asked = rpcEndpoint(anvil.url, 0, 10_000).call("eth_call", [call, "latest"]);
+    const asked = rpcEndpoint(anvil.url, 0, patienceMs).call("eth_call", [call, "latest"]);
     refusal = await asked.then(
       () => "none",
       (error) => revertText((error as RpcRefusal).revertData ?? ""),

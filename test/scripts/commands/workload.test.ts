@@ -11,6 +11,7 @@ import { writeRecord } from "../../../scripts/testbed/cluster/record.ts";
 import { type Anvil, startAnvil } from "../../support/anvil.ts";
 import { temporaryFolder } from "../../support/folders.ts";
 import { deployMembership } from "../../support/membership.ts";
+import { patienceMs } from "../../support/patience.ts";
 
 const user = `${"a1".repeat(20)}/${"c0".repeat(32)}`;
 const other = `${"a1".repeat(20)}/${"c1".repeat(32)}`;
@@ -37,7 +38,7 @@ const run = (workload: string, how: readonly string[], account = accounts[0] ?? 
   ]);
 const known = () =>
   readWorkloads(
-    viewCalls(rpcEndpoint(anvil.url, 0, 10_000), workloadsContract),
+    viewCalls(rpcEndpoint(anvil.url, 0, patienceMs), workloadsContract),
     contract,
     "latest",
   );

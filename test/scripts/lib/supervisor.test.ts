@@ -74,7 +74,7 @@ test("a part that is stopped on purpose is not reported", async () => {
   await startAndWait(watched, idle);
   const [process] = watched.supervisor.processes();
 
-  await watched.supervisor.stop(["part"], 5_000);
+  await watched.supervisor.stop(["part"], patienceMs);
 
   expect(watched.lines).toEqual([]);
   expect(watched.supervisor.processes()).toEqual([]);

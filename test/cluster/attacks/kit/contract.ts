@@ -9,6 +9,7 @@ import type { Enclave } from "../../../../node/src/tee/own/enclave.ts";
 import { membershipReader } from "../../../../scripts/testbed/chain/membership.ts";
 import { openOutbox } from "../../../../scripts/testbed/chain/outbox.ts";
 import { rpc } from "../../../support/anvil.ts";
+import { patienceMs } from "../../../support/patience.ts";
 
 type Hex = `0x${string}`;
 export type Receipt = { readonly status: string; readonly transactionIndex: string };
@@ -24,14 +25,14 @@ const functions = {
 export type Chain = ReturnType<typeof chainOf>;
 
 export function chainOf(rpcUrl: string, contract: string) {
-  const endpoint = rpcEndpoint(rpcUrl, 0, 10_000);
+  const endpoint = rpcEndpoint(rpcUrl, 0, patienceMs);
   const reader = membershipReader(endpoint, contract);
   const ask = <T>(method: string, ...params: readonly unknown[]) => rpc<T>(rpcUrl, method, params);
 
   async function asOwner(purpose: string, data: Hex): Promise<void> {
     const outbox = await openOutbox(endpoint);
     await outbox.send(purpose, { to: contract, data });
-    await outbox.settled(10_000);
+    await outbox.settled(patienceMs);
   }
 
   return {

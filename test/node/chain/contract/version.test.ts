@@ -12,6 +12,7 @@ import { readRoster } from "../../../../scripts/commands/receipt/roster.ts";
 import { membershipReader } from "../../../../scripts/testbed/chain/membership.ts";
 import { faultOf } from "../../../support/faults.ts";
 import { deployMembership } from "../../../support/membership.ts";
+import { patienceMs } from "../../../support/patience.ts";
 import { startWorld, type World } from "../nodes.ts";
 
 let world: World;
@@ -21,7 +22,7 @@ let released: string;
 
 beforeAll(async () => {
   world = await startWorld({ nodes: 1, genesisSize: 1 });
-  rpc = rpcEndpoint(world.anvil.url, 0, 10_000);
+  rpc = rpcEndpoint(world.anvil.url, 0, patienceMs);
   const deployment = { kmsRoot: `0x${"11".repeat(20)}`, appId: "22".repeat(20), genesisSize: 3 };
   const deployBy = async (release: "d8055840" | "e48c7c7e") =>
     (await deployMembership(world.anvil, { ...deployment, release })).contract;

@@ -6,6 +6,7 @@ import {
   RpcRefusal,
   rpcEndpoint,
 } from "../../../../node/src/chain/endpoints/rpc.ts";
+import { patienceMs } from "../../../support/patience.ts";
 import { listenLocally } from "../../../support/servers.ts";
 
 const apiKey = "key-0123456789";
@@ -17,7 +18,7 @@ async function endpointOf(serve: (socket: Socket) => void): Promise<Endpoint> {
     serve(socket);
   });
   const port = await listenLocally(server);
-  return rpcEndpoint(`http://user:secret@127.0.0.1:${port}/v3/${apiKey}`, 0, 5_000);
+  return rpcEndpoint(`http://user:secret@127.0.0.1:${port}/v3/${apiKey}`, 0, patienceMs);
 }
 
 const http = (body: string, headers = "") =>
@@ -55,7 +56,7 @@ test("where the environment names a proxy, endpoints are asked through it", asyn
   });
   const port = await listenLocally(proxy);
   onTestFinished(setGlobalProxyFromEnv({ http_proxy: `http://127.0.0.1:${port}` }));
-  const endpoint = rpcEndpoint("http://chain.invalid/v3", 0, 5_000);
+  const endpoint = rpcEndpoint("http://chain.invalid/v3", 0, patienceMs);
   expect(await endpoint.call("eth_chainId", [])).toBe("0x1");
   expect(asked).toEqual(["POST http://chain.invalid/v3 HTTP/1.1"]);
 });

@@ -13,6 +13,7 @@ import { governanceOf, timelockOf } from "../../../../scripts/testbed/chain/gove
 import { jobAddressesOf, jobContractsOf } from "../../../../scripts/testbed/chain/jobBook.ts";
 import { type Anvil, startAnvil } from "../../../support/anvil.ts";
 import { transact } from "../../../support/membership.ts";
+import { patienceMs } from "../../../support/patience.ts";
 import { blankDeployment } from "./samples.ts";
 
 /** Changes the compiler's metadata at the end of a contract. This changes only its address. */
@@ -36,7 +37,7 @@ let anvil: Anvil;
 let rpc: Endpoint;
 beforeAll(async () => {
   anvil = await startAnvil();
-  rpc = rpcEndpoint(anvil.url, 0, 10_000);
+  rpc = rpcEndpoint(anvil.url, 0, patienceMs);
 });
 afterAll(() => anvil?.stop());
 

@@ -15,6 +15,7 @@ import { main } from "../../../../scripts/commands/deploy/main.ts";
 import { lookAtFinality } from "../../../../scripts/commands/doctor/finality.ts";
 import { type Anvil, startAnvil } from "../../../support/anvil.ts";
 import { sharedFolder } from "../../../support/folders.ts";
+import { patienceMs } from "../../../support/patience.ts";
 
 let anvil: Anvil;
 let rpc: Endpoint;
@@ -30,7 +31,7 @@ const verdict = async (at = rpc) => (await lookAtFinality(at, app))[0];
 
 beforeAll(async () => {
   anvil = await startAnvil({ chainId: 8_453 });
-  rpc = rpcEndpoint(anvil.url, 0, 10_000);
+  rpc = rpcEndpoint(anvil.url, 0, patienceMs);
   const places = ["--dir", folder, "--record", join(folder, "none.json")];
   const { text = "" } = await main(["--rehearse", "--rpc", anvil.url, "--members", "1", ...places]);
   options = [...(/npx dstack-cluster deploy (.*)$/.exec(text)?.[1]?.split(" ") ?? []), "--yes"];

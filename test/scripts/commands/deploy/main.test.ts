@@ -10,6 +10,7 @@ import { developer } from "../../../../scripts/testbed/chain/deploymentBook.ts";
 import { governanceParts, pace } from "../../../../scripts/testbed/chain/governance.ts";
 import { startAnvil } from "../../../support/anvil.ts";
 import { temporaryFolder } from "../../../support/folders.ts";
+import { patienceMs } from "../../../support/patience.ts";
 
 test("a folder is deployed by one at a time", async () => {
   const dir = temporaryFolder();
@@ -55,7 +56,7 @@ test("a rehearsal on one's own chain leaves it there, and says how its votes com
   expect(goneOnWith).toMatchObject({ exitCode: 0, document: { contract } });
 
   // Replaces a vote by its effect.
-  const { timelock } = await governanceParts(rpcEndpoint(anvil.url, 0, 10_000), governance);
+  const { timelock } = await governanceParts(rpcEndpoint(anvil.url, 0, patienceMs), governance);
   await anvil.rpc("anvil_impersonateAccount", [timelock]);
   await anvil.rpc("anvil_setBalance", [timelock, "0xde0b6b3a7640000"]);
   await anvil.rpc("eth_sendTransaction", [{ from: timelock, to: contract, data: "0x79ba5097" }]);

@@ -13,6 +13,7 @@ import { votesOf } from "../../../../scripts/commands/deploy/votes.ts";
 import { type Anvil, startAnvil } from "../../../support/anvil.ts";
 import { deployKms, type Kms } from "../../../support/kms.ts";
 import { transact } from "../../../support/membership.ts";
+import { patienceMs } from "../../../support/patience.ts";
 import { blankDeployment } from "./samples.ts";
 
 const hashOf = (digits: string): Bytes32 => `0x${digits.repeat(32)}`;
@@ -27,7 +28,7 @@ let owner: Address;
 beforeAll(async () => {
   anvil = await startAnvil();
   kms = await deployKms(anvil);
-  rpc = rpcEndpoint(anvil.url, 0, 10_000);
+  rpc = rpcEndpoint(anvil.url, 0, patienceMs);
   [owner] = (await anvil.rpc<readonly Address[]>("eth_accounts")) as readonly [Address];
 });
 afterAll(() => anvil?.stop());

@@ -12,6 +12,7 @@ import { resolveOptions } from "../../../../scripts/commands/deploy/resolveOptio
 import { type Anvil, startAnvil } from "../../../support/anvil.ts";
 import { temporaryFolder } from "../../../support/folders.ts";
 import { deployKms, type Kms } from "../../../support/kms.ts";
+import { patienceMs } from "../../../support/patience.ts";
 
 const walletOf = (digits: string): Address => `0x${digits.repeat(20)}`;
 const [payer, multisig] = [walletOf("a1"), walletOf("0f")];
@@ -27,7 +28,7 @@ afterAll(() => anvil?.stop());
 async function settled(dir: string, by: Address | null, ...args: readonly string[]) {
   const places = ["--rpc", anvil.url, "--dir", dir, "--record", await recordMadeUp(dir, "1.0.0")];
   const options = parseDeployOptions([...places, ...args]);
-  return await resolveOptions(rpcEndpoint(anvil.url, 0, 10_000), options, by);
+  return await resolveOptions(rpcEndpoint(anvil.url, 0, patienceMs), options, by);
 }
 
 const decisions = ["--release", "1.0.0", "--gateway", "gate.example"];

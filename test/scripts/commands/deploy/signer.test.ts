@@ -12,6 +12,7 @@ import { openSigner, type SignerOptions } from "../../../../scripts/commands/dep
 import { importKeystore } from "../../../cluster/deployment/operator.ts";
 import { type Anvil, startAnvil } from "../../../support/anvil.ts";
 import { temporaryFolder } from "../../../support/folders.ts";
+import { patienceMs } from "../../../support/patience.ts";
 
 const gwei = 10n ** 9n;
 const wallet: Address = `0x${"a1".repeat(20)}`;
@@ -27,7 +28,7 @@ beforeAll(async () => {
 afterAll(() => anvil?.stop());
 
 async function signerAt(priceMax = 10n * gwei, by: Partial<SignerOptions> = { unlocked: account }) {
-  const rpc = rpcEndpoint(anvil.url, 0, 10_000);
+  const rpc = rpcEndpoint(anvil.url, 0, patienceMs);
   const signer = await openSigner({ ...nobody, ...by }, { rpc, priceMax });
   if (signer === null) throw new Error("nobody signs");
   const send = () => carryOut(rpc, [step], { signer, tell: () => undefined }).then(() => "sent");
@@ -77,7 +78,7 @@ test.each<Partial<SignerOptions>>([
   { account: "operator", ledger: true },
   { unlocked: wallet, calldata: true },
 ])("%j is refused: one signs", async (both) => {
-  const chain = { rpc: rpcEndpoint(anvil.url, 0, 10_000), priceMax: gwei };
+  const chain = { rpc: rpcEndpoint(anvil.url, 0, patienceMs), priceMax: gwei };
   await expect(openSigner({ ...nobody, ...both }, chain)).rejects.toThrow(
     / and --\w+: expected one/,
   );
@@ -107,7 +108,7 @@ test("a keystore signs typed data as the chain does for the same account", async
   const [, keystore = "", , passwordFile = ""] = options;
   const governor = { chainId: 31_337, governor: wallet };
   const vote = { proposal: `${2n ** 256n - 1n}`, side: "for", voter: account, nonce: "0" } as const;
-  const rpc = rpcEndpoint(anvil.url, 0, 10_000);
+  const rpc = rpcEndpoint(anvil.url, 0, patienceMs);
   const signedBy = async (by: Partial<SignerOptions>) => {
     const signer = await openSigner({ ...nobody, ...by }, { rpc, priceMax: gwei });
     return await signer?.signTyped(ballotToSign(governor, vote));

@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
 import { memberName } from "../../../../scripts/commands/deploy/deployment.ts";
 import { lookAtClients } from "../../../../scripts/commands/doctor/members.ts";
+import { patienceMs } from "../../../support/patience.ts";
 import { serveHttp } from "../../../support/servers.ts";
 
 test("a member that answers 503 tells the whole reason, each once", async () => {
@@ -12,7 +13,7 @@ test("a member that answers 503 tells the whole reason, each once", async () => 
     const problem = { type: "about:blank", title: "node.unhealthy", status: 503, detail };
     response.end(JSON.stringify(url === "/health" ? problem : { waitingFor, attestation }));
   });
-  const looked = await lookAtClients({ name: "node3", member: { endpoint } }, 2_000);
+  const looked = await lookAtClients({ name: "node3", member: { endpoint } }, patienceMs);
   expect(looked).toMatchObject({
     check: "node3: clients",
     result: "ill",

@@ -24,6 +24,7 @@ import {
 } from "../../../../scripts/testbed/chain/governance.ts";
 import { openOutbox } from "../../../../scripts/testbed/chain/outbox.ts";
 import { type Anvil, startAnvil } from "../../../support/anvil.ts";
+import { patienceMs } from "../../../support/patience.ts";
 
 const days = 86_400;
 const somebody = `0x${"11".repeat(20)}` as const;
@@ -34,7 +35,7 @@ let jobBook: string;
 
 beforeAll(async () => {
   anvil = await startAnvil();
-  const outbox = await openOutbox(rpcEndpoint(anvil.url, 0, 10_000), developer);
+  const outbox = await openOutbox(rpcEndpoint(anvil.url, 0, patienceMs), developer);
   const [build] = releasedBuilds();
   if (build === undefined) throw new Error("no release's build is kept");
   const [token, votes] = governanceOf(somebody, developer, pace, build);
@@ -45,7 +46,7 @@ beforeAll(async () => {
   const createdBook = creationOf(book, salt);
   for (const { data } of [token, votes, createdBook]) {
     await outbox.send("create it", { to: factory, data });
-    await outbox.settled(10_000);
+    await outbox.settled(patienceMs);
   }
   [governance, jobBook] = [votes.address, createdBook.address];
   await act("stake", "200000");
@@ -88,7 +89,7 @@ test("its stakes wait for 21 days, and anew with each that is added", async () =
 });
 
 test("members follow it by the events that it had, and its jobs take no limit for their fee", async () => {
-  const rpc = rpcEndpoint(anvil.url, 0, 10_000);
+  const rpc = rpcEndpoint(anvil.url, 0, patienceMs);
   const parts = await partsOf();
   expect(await isOfEarlierRelease({ rpc, parts })).toBe(true);
   const named = (isEarlier: boolean) => JSON.stringify(sourceOf(parts, "governor", isEarlier));
@@ -98,7 +99,7 @@ test("members follow it by the events that it had, and its jobs take no limit fo
 });
 
 test("a reward that members share is its creator's there, a day after the job's time", async () => {
-  const rpc = rpcEndpoint(anvil.url, 0, 10_000);
+  const rpc = rpcEndpoint(anvil.url, 0, patienceMs);
   const account = accountOf(`0x${"c1".repeat(32)}`, rpc);
   await endow(account, rpc);
   const deadline = (await chainTime(rpc)) + 600;
@@ -122,4 +123,4 @@ test("a reward that members share is its creator's there, a day after the job's 
   expect(await account.balance()).toBeGreaterThan(before + 9n * 10n ** 17n);
 });
 
-const partsOf = () => governanceParts(rpcEndpoint(anvil.url, 0, 10_000), governance);
+const partsOf = () => governanceParts(rpcEndpoint(anvil.url, 0, patienceMs), governance);

@@ -38,18 +38,18 @@ beforeAll(async () => {
   const appId = "22".repeat(20);
   const membership = { kmsRoot: `0x${"11".repeat(20)}`, appId, genesisSize: 3 };
   ({ contract } = await deployMembership(anvil, membership));
-  const rpc = rpcEndpoint(anvil.url, 0, 10_000);
+  const rpc = rpcEndpoint(anvil.url, 0, patienceMs);
   const outbox = await openOutbox(rpc, developer);
   for (const { data, address } of governanceOf(contract, developer, pace)) {
     await outbox.send("create it", { to: factory, data });
-    await outbox.settled(10_000);
+    await outbox.settled(patienceMs);
     governance = address;
   }
   parts = await governanceParts(rpc, governance);
   const offer = AbiFunction.fromAbi(membershipAbi, "transferOwnership");
   const data = AbiFunction.encodeData(offer, [parts.timelock]);
   await outbox.send("offer the contract", { to: contract, data });
-  await outbox.settled(10_000);
+  await outbox.settled(patienceMs);
   // In the second in which the tokens are made, there were none before: a proposal takes no votes.
   await pass(1);
 });
@@ -297,11 +297,11 @@ test("a stake's reward is claimed, and the stake withdrawn after its cool-down",
 });
 
 test("`carry --wait` does all that is left after the vote, and says so of a proposal that was defeated", async () => {
-  const outbox = await openOutbox(rpcEndpoint(anvil.url, 0, 10_000), developer);
+  const outbox = await openOutbox(rpcEndpoint(anvil.url, 0, patienceMs), developer);
   const quick = { votingDelay: 1, votingPeriod: 10, delay: 1 };
   const [, { data, address }] = governanceOf(contract, developer, quick);
   await outbox.send("create it", { to: factory, data });
-  await outbox.settled(10_000);
+  await outbox.settled(patienceMs);
   const there = ["--rpc", anvil.url, "--governance", address, "--unlocked", developer, "--yes"];
   const actThere = (...args: readonly string[]) => main([...args, ...there]);
   await actThere("stake", "200000");

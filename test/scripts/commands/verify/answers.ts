@@ -15,6 +15,7 @@ import {
   proverOf,
   type TestChain,
 } from "../../../node/tee/support.ts";
+import { patienceMs } from "../../../support/patience.ts";
 import { recordingLog } from "../../../support/recorders.ts";
 import type { Simulator } from "../../../support/simulator.ts";
 
@@ -39,7 +40,7 @@ export async function attestation(
     collateralFor: async (model) => {
       const url = simulator?.pccs ?? null;
       if (url === null) throw unverifiable("there is none");
-      return fetchCollateral(model, { url, timeoutMs: 5_000 });
+      return fetchCollateral(model, { url, timeoutMs: patienceMs });
     },
     ownCheckpoints: () => [],
   });

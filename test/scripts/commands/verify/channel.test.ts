@@ -8,6 +8,7 @@ import { noTlsKey } from "../../../../node/src/runtime/attestation.ts";
 import { createTlsIdentity, type TlsIdentity } from "../../../../node/src/transport/identity.ts";
 import { channelFinding, pinOf } from "../../../../scripts/commands/verify/channel.ts";
 import { lineTo } from "../../../../scripts/commands/verify/node.ts";
+import { patienceMs } from "../../../support/patience.ts";
 import { listenLocally } from "../../../support/servers.ts";
 
 const [enclave, between] = [await createTlsIdentity("127.0.0.1"), await createTlsIdentity("b")];
@@ -28,7 +29,7 @@ async function serve(identity: TlsIdentity | null, listener = answer): Promise<s
 async function found(tlsKey: string, ...identities: readonly (TlsIdentity | null)[]) {
   const peers = await Promise.all(
     identities.map(async (identity) => {
-      const line = lineTo(await serve(identity), 5_000);
+      const line = lineTo(await serve(identity), patienceMs);
       expect(await line.ask(z.object({}), "/status")).toEqual({ kind: "answer", value: {} });
       return line.peers();
     }),
@@ -76,7 +77,7 @@ test("a redirection is not followed, and an answer without an end is given up", 
   const redirecting = await serve(enclave, (_, response) =>
     response.writeHead(302, { location: elsewhere }).end(),
   );
-  const line = lineTo(redirecting, 5_000);
+  const line = lineTo(redirecting, patienceMs);
   const asked = await line.ask(z.object({}), "/status");
   expect(asked).toEqual({ kind: "none", reason: "/status: status 302" });
   expect(line.peers().map((peer) => peer?.key)).toEqual([enclave.tlsKey]);
@@ -91,7 +92,7 @@ test("a redirection is not followed, and an answer without an end is given up", 
     response.on("drain", more);
     more();
   });
-  expect(await lineTo(endless, 20_000).ask(z.object({}), "/status")).toEqual({
+  expect(await lineTo(endless, patienceMs).ask(z.object({}), "/status")).toEqual({
     kind: "none",
     reason: "/status: more than 8388608 bytes",
   });

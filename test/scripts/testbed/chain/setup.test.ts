@@ -30,7 +30,7 @@ afterAll(async () => {
   await Promise.all([anvil?.stop(), simulator?.stop()]);
 });
 
-const endpoint = () => rpcEndpoint(anvil.url, 0, 5_000);
+const endpoint = () => rpcEndpoint(anvil.url, 0, patienceMs);
 const readerOf = (contract: string) => membershipReader(endpoint(), contract);
 
 function run(nodeCount: number, contract: string | null): Promise<Deployment> {
@@ -120,7 +120,7 @@ test("a token that was taken back serves its node no more", async () => {
   const { contract, nodes } = await run(1, null);
   const outbox = await openOutbox(endpoint());
   await takeBack(outbox, contract, 1n);
-  await outbox.settled(5_000);
+  await outbox.settled(patienceMs);
   expect((await readerOf(contract).node(nodes[0]?.wallet ?? "")).tokenId).toBe(0n);
 });
 
@@ -128,7 +128,7 @@ test("a token that was taken back is lent again to the node with its name", asyn
   const { contract } = await run(2, null);
   const outbox = await openOutbox(endpoint());
   await takeBack(outbox, contract, 2n);
-  await outbox.settled(5_000);
+  await outbox.settled(patienceMs);
   const reader = readerOf(contract);
   expect(await reader.spareTokens(outbox.from, 3)).toEqual([2n]);
   await run(2, contract);
@@ -140,7 +140,7 @@ test("a node gets a new token with its own name, and not an unused one with anot
   const { contract } = await run(2, null);
   const outbox = await openOutbox(endpoint());
   await takeBack(outbox, contract, 2n);
-  await outbox.settled(5_000);
+  await outbox.settled(patienceMs);
   const agents = [{ name: "node3", endpoint: simulator.sockets[2] ?? "" }];
   const { nodes } = await setUp({ rpcUrl: anvil.url, agents, contract, timeoutMs: 10_000 });
   expect((await readerOf(contract).node(nodes[0]?.wallet ?? "")).tokenId).toBe(3n);
