@@ -1,6 +1,6 @@
 import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import type { Server } from "node:http";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import { commandBytesMax } from "../../../node/src/commands/limits.ts";
 import { service } from "../../../node/src/framework/service.ts";
 import { httpLimits } from "../../../node/src/http/server.ts";
@@ -122,14 +122,30 @@ test.each([
   expect(answer).toContain(`"code":"${code}"`);
 });
 
+/**
+ * The Node.js server that gets the next request. Tests shorten its limits once their connection stands, because a slow
+ * machine would miss short limits already during the handshake.
+ */
+async function nextServer(): Promise<Server> {
+  const started = Promise.withResolvers<unknown>();
+  subscribe("http.server.request.start", started.resolve);
+  const { server } = (await started.promise) as { readonly server: Server };
+  unsubscribe("http.server.request.start", started.resolve);
+  expect(server.headersTimeout).toBe(httpLimits.headersMs);
+  expect(server.requestTimeout).toBe(httpLimits.requestMs);
+  return server;
+}
+
 test("a client that stalls in its headers is told and loses its connection", async () => {
-  const limits = { ...httpLimits, headersMs: 60, checkMs: 20 };
-  const { open } = await start({}, { limits });
-  const socket = await open();
+  const { open } = await start({}, { limits: { ...httpLimits, checkMs: 20 } });
+  const [server, socket] = [nextServer(), await open()];
+  socket.write("GET /status HTTP/1.1\r\nhost: node\r\n\r\n");
+  await nextAnswer(socket);
+  (await server).headersTimeout = 1;
   socket.write("GET /status HTTP/1.1\r\nhost:");
   const answer = await untilClosed(socket);
   expect(answer).toMatch(/^HTTP\/1.1 408 .*"code":"request.timeout"/s);
-  expect(answer).toContain("expected the headers within 60 ms");
+  expect(answer).toContain(`expected the headers within ${httpLimits.headersMs} ms`);
 });
 
 test("a client that stalls in its body loses its connection, and nothing happened", async () => {
@@ -143,13 +159,10 @@ test("a client that stalls in its body loses its connection, and nothing happene
 
 test("a body that stalls is given up, though its client never reads that it was", async () => {
   const given = Promise.withResolvers<unknown>();
-  const started = Promise.withResolvers<unknown>();
-  subscribe("http.server.request.start", started.resolve);
-  onTestFinished(() => void unsubscribe("http.server.request.start", started.resolve));
+  const next = nextServer();
   const reader = service("reader", {}).raw("POST /read", { open: true }, async ({ read }) => {
     const reading = read(100).catch((error: unknown) => error);
-    // The limits become short only now. Otherwise a slow machine would miss them before the handler runs.
-    const { server } = (await started.promise) as { readonly server: Server };
+    const server = await next;
     server.headersTimeout = 1;
     server.requestTimeout = 1;
     given.resolve(await reading);
