@@ -16,7 +16,7 @@ test("the message has commands with the published ports", () => {
 });
 
 test("the message says how to find a chain port that Docker chose", () => {
-  const message = formatReadyMessage({ ...cluster, chainPort: "48000-48545" });
+  const message = formatReadyMessage({ ...cluster, chainPort: "8520-8545" });
   expect(message).toContain("docker compose port chain 8545");
 });
 
