@@ -105,6 +105,20 @@ find_leader() {
   return 1
 }
 
+# Prints the leader's log lines about the election that it won.
+show_election() {
+  wait_until "$leader to report its election" read_election
+  say "The election, as $leader logged it:"
+  sed 's/^/          /' <<<"$election"
+}
+
+# Sets `election` to the lines from the last suspicion on. Fails until they name the new leader.
+read_election() {
+  election=$(request "$leader" /ws/metrics | grep -o '"event":"[a-z-]*","message":"[^"]*' |
+    awk -F '"' '$4 == "suspected" { lines = "" } { lines = lines $8 "\n" } END { printf "%s", lines }')
+  [[ $election == *"$leader is the new leader"* ]]
+}
+
 # --- The client
 
 # Sends one increment after another. After an error or a timeout the increment may or may not have happened, so the

@@ -14,6 +14,7 @@ disconnect_node "$old_leader"
 wait_for_leader "$old_leader"
 say "$leader is the new leader."
 wait_for_increments
+show_election
 
 # The old leader has missed these increments, so any value from it would be stale.
 if read_counter "$old_leader"; then fail "$old_leader served a linearizable read while it was cut off."; fi

@@ -14,6 +14,7 @@ kill_node "$old_leader"
 wait_for_leader "$old_leader"
 say "$leader is the new leader."
 wait_for_increments
+show_election
 
 heal
 wait_for_increments

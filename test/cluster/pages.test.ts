@@ -10,6 +10,7 @@ import { startedPlace } from "../scripts/commands/fault/struck.ts";
 
 /** The order matters: one example kills a leader, and the next ones find the cluster healed. */
 const examples = [
+  { page: "README.md", has: "kill-leader.sh", shows: "is the new leader: voted in by node" },
   { page: "README.md", has: "etcdctl", shows: "all 3 members pass" },
   { page: "docs/local-cluster.md", has: "order-17", shows: "settled" },
   { page: "docs/http-api.md", has: "order-17", shows: '"consistency":"linearizable"' },
@@ -31,6 +32,7 @@ test.skipIf(!hasEtcdctl)("examples in the pages do on a cluster what they promis
     const typed = shellIn(page, has)
       .replace(/:808([123])/g, (_, digit) => `:${basePort + Number(digit) - 1}`)
       .replaceAll("npx dstack-cluster", resolve("scripts/dstack-cluster.js"))
+      .replace(/^scripts\//m, "$PWD/scripts/")
       .replaceAll("$PWD/scripts", resolve("scripts"));
     const args = ["-O", "expand_aliases", "-ec", typed];
     const { stdout } = await promisify(execFile)("bash", args, { cwd: folder, env });
