@@ -1,6 +1,7 @@
 /** A real cluster: anvil, the simulator and three node processes, under several faults. */
 
 import { randomUUID } from "node:crypto";
+import { setTimeout as sleep } from "node:timers/promises";
 import { expect, test } from "vitest";
 import {
   type Counter,
@@ -46,8 +47,7 @@ test("after kill -9 of the leader under load nothing is lost and nothing applied
   await acknowledges(load, 50);
   await expectCount(load, before);
 
-  const survivors = positions.filter((position) => position !== leader);
-  const after = await status(survivors[0] ?? 0);
+  const after = await status(await leaderPosition(cluster));
   expect(after.term).toBeGreaterThan(term);
   await cluster.restart(leader);
   await cluster.waitUntilServing(60_000);
@@ -74,7 +74,8 @@ test("a follower that was stopped for 10 s catches up", async () => {
   const others = urls().filter((_, position) => position !== follower);
   await cluster.kill(follower, "SIGSTOP");
   const load = startLoad(others, 4);
-  await passes(10_000);
+  // In real time, because this scenario is about a process that is stopped for so long.
+  await sleep(10_000);
   await cluster.kill(follower, "SIGCONT");
   await expectCount(load, before);
   await catchesUp(follower);
@@ -113,10 +114,4 @@ async function catchesUp(position: number): Promise<void> {
   await expect
     .poll(async () => (await status(position)).appliedIndex, { timeout: 60_000 })
     .toBeGreaterThanOrEqual(leader.commitIndex);
-}
-
-/** Waits in real time, because this scenario is about a process that is stopped for so long. */
-async function passes(ms: number): Promise<void> {
-  const end = performance.now() + ms;
-  await expect.poll(() => performance.now(), { timeout: ms + 5_000 }).toBeGreaterThan(end);
 }

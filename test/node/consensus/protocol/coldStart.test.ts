@@ -10,6 +10,7 @@ import {
   bootOf,
   chain,
   coldAfter,
+  connect,
   hear,
   lastOf,
   messagesOf,
@@ -57,13 +58,15 @@ function requestOf(
   changes: Partial<Setup> = {},
   members: readonly Boot[] = [a, b, c],
   waitedMs = 500,
+  connectedMs = 0,
 ) {
   const promised = { term: term(1), leaderBootKey: a.bootKey, rosterHash: roster.hash };
   const entries = chain([[1, termStart(members)]]);
   const view = viewOf(rosterOfBoots(members), 1, a);
   const leader = restarted(a2, { promised, entries }, view, [], changes);
   const heard = reports.map(([from, report]) => hear(from, report));
-  const inputs = [tick(waitedMs - 1), ...heard, tick(waitedMs)];
+  const channels = connect(...reports.map(([from]) => from));
+  const inputs = [tick(connectedMs), ...channels, tick(waitedMs - 1), ...heard, tick(waitedMs)];
   return ofKind(takeAll(leader, inputs).effects, "cold-start");
 }
 
@@ -83,6 +86,13 @@ test("10.2 only `majority` gives up on the silent, and not at once", () => {
   expect(asked("majority", 5_999)).toEqual([]);
   expect(asked("majority", 6_000)).toHaveLength(1);
   expect(asked("all", 6_000)).toEqual([]);
+});
+
+test("10.2 `majority` counts that time from the latest first channel: the others may be about to follow", () => {
+  const asked = (waitedMs: number) =>
+    requestOf([[b, reportOf(1)]], { coldStart: "majority" }, [a, b, c], waitedMs, 10_000);
+  expect(asked(15_999)).toEqual([]);
+  expect(asked(16_000)).toHaveLength(1);
 });
 
 test("10.2 who has not seen the term yet may be normal in it", () => {
