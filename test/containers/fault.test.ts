@@ -18,7 +18,7 @@ afterAll(async () => {
 
 async function fault(...words: readonly string[]): Promise<Struck> {
   const { code, output } = await runScript("fault", ["--compose", project.name, ...words]);
-  expect(output).toMatch(/settled [\d.]+ s after\n$/);
+  expect(output).toMatch(/settled [\d.]+ s after the command\n$/);
   expect(code).toBe(0);
   return { after: rowsOf(output), output };
 }

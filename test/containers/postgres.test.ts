@@ -77,7 +77,7 @@ test("a primary that was cut off comes back as a standby, and its successor's ro
   const stored = await column(survivor, "select n from orders");
   await expect.poll(() => standbyAndRows(lost), patience).toMatch(/^t/);
 
-  expect(await fault("heal")).toContain("every node reaches every other");
+  expect(await fault("heal")).toContain("no link is cut");
   await expect.poll(() => standbyAndRows(lost), patience).toBe(`t|${stored.length}`);
 });
 

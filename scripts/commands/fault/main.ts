@@ -59,7 +59,7 @@ export async function main(args: readonly string[]): Promise<Result> {
     const error = `the cluster has not settled after ${timeout} s: ${missing}`;
     return { exitCode: exitCodes.notDone, document: { ...document, error }, text };
   }
-  const settled = `settled ${(settledMs / 1_000).toFixed(1)} s after`;
+  const settled = `settled ${(settledMs / 1_000).toFixed(1)} s after the command`;
   return {
     exitCode: exitCodes.done,
     document: { ...document, settledMs },

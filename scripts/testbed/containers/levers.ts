@@ -74,7 +74,7 @@ export function containerLevers({ partsNow, meshes, extras, say }: LeversOptions
       await leave(new Map(), false);
       await clocks?.mend();
       endpoints?.mend();
-      say("every node reaches every other");
+      say("no link is cut");
     },
     marksOn({ number, addresses }) {
       const own = meshes.filter(({ numbers }) => numbers.includes(number));

@@ -24,8 +24,10 @@ export function isBetweenTerms({ leadership, awakeMs, setup }: Replica): boolean
 export function servingLeader(replica: Replica | null): MemberId | null {
   if (replica === null) return null;
   if (leads(replica)) return replica.setup.self.member;
-  const { following, view } = replica;
+  const { following, view, promised, setup } = replica;
   if (following === null || !(following.active || following.goesOn)) return null;
+  // This replica has taken a term of its own since it last heard that leader.
+  if (promised?.leaderBootKey === setup.self.bootKey) return null;
   const isCurrent =
     following.mandate >= (view?.mandate ?? 0) || following.leader.member === view?.leader;
   return isCurrent ? following.leader.member : null;

@@ -56,9 +56,10 @@ function describeMembers(
   now: ChainView,
   { names }: ClusterChangesOptions,
 ): readonly ElectionLine[] {
-  const { length } = now.members;
+  let count = before.members.length;
   function describe(event: "joined" | "left", { id, tokenId }: MemberRecord): ElectionLine {
-    const size = length === 1 ? "1 member" : `${length} members`;
+    count += event === "joined" ? 1 : -1;
+    const size = count === 1 ? "1 member" : `${count} members`;
     return {
       event,
       message: `${names.ofToken(tokenId)} ${event} the cluster, which now has ${size}`,
@@ -95,7 +96,7 @@ function describeLeaders(
   return [{ event: "new-leader", message: `${leaderName} is the new leader: ${how}`, fields }];
 }
 
-/** @returns null if the leader stayed the same */
+/** @returns null for a change of members, in which the leader goes on serving */
 function describeMandate(begun: MandateBegun): ElectionLine | null {
   const { mandate, leaderName, voterNames, transaction } = begun;
   const what = describeReason(begun);
@@ -115,6 +116,8 @@ function describeReason({ reason, voterNames }: MandateBegun): string | null {
       return `the new leader: voted in by ${listNames(voterNames) || "a majority"}`;
     case "hand-over":
       return "the new leader: the previous leader handed over";
+    case "cold-start":
+      return "the leader again: a majority restarted, and it asked the contract for a cold start";
     default:
       return null;
   }

@@ -105,3 +105,8 @@ test("a leader without its quorum is not calm: another one may be named", () => 
   const lateMs = held.quorumAwakeMs + replica.setup.suspectAfterMs + 1;
   expect(isCalm({ ...leading, awakeMs: lateMs })).toBe(false);
 });
+
+test("a former leader does not take the member that it followed before its own term for the leader", () => {
+  const promised = { term: term(2), leaderBootKey: b.bootKey };
+  expect(servingLeader({ ...followerIn(3, a, {}), promised })).toBeNull();
+});

@@ -72,6 +72,22 @@ test("the last founding member is reported before the first leader", async () =>
   ]);
 });
 
+test("members that joined between two reads are counted one by one", async () => {
+  const founding = [[1], tokens].map((listed) => ({ tokens: listed, mandate: 0 }));
+  expect(await follow([], founding)).toEqual([
+    "joined: node2 joined the cluster, which now has 2 members",
+    "joined: node3 joined the cluster, which now has 3 members",
+  ]);
+});
+
+test("a cold start is reported although the leader stays", async () => {
+  expect(await follow([begun(2, 0, "cold-start")], [first, { ...first, mandate: 2 }])).toEqual([
+    expect.stringMatching(
+      /^new-leader: node1 is the leader again: .* cold start, in transaction 0xa2$/,
+    ),
+  ]);
+});
+
 test("every change of leader between two reads is reported", async () => {
   expect(await follow(history, [first, third])).toEqual([
     elected,

@@ -22,7 +22,7 @@ export async function startedPlace(basePort: number, ...more: readonly string[])
   expect(code).toBe(0);
   const fault = async (...words: readonly string[]): Promise<Struck> => {
     const struck = await runScript("fault", [...at, "--timeout", "120", ...words]);
-    expect(struck.output).toMatch(/settled [\d.]+ s after\n$/);
+    expect(struck.output).toMatch(/settled [\d.]+ s after the command\n$/);
     expect(struck.code).toBe(0);
     return { after: rowsOf(struck.output), output: struck.output };
   };
