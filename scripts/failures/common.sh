@@ -2,7 +2,7 @@
 # Needs bash 3.2 and curl. A script exits with 0 if every check passed, and with 1 otherwise.
 set -euo pipefail
 
-root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
+root=$(CDPATH= cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
 wait_seconds_max=120
 undo=""   # The command that heals the current fault.
 client="" # The client's process id.
@@ -190,7 +190,10 @@ clean_up() {
   [ -z "$client" ] || kill "$client" 2>/dev/null
   if [ -n "$undo" ]; then
     say "Healing: $undo"
-    $undo
+    # In a process group of its own, where a second Ctrl-C does not reach it.
+    set -m
+    $undo </dev/null &
+    wait $! 2>/dev/null
   fi
   rm -rf "$work"
   exit $((status != 0))
@@ -209,4 +212,7 @@ else
   use_npm_start || use_compose || fail "no cluster is running. Start one with \`docker compose up\` or \`npm ci && npm start\`."
 fi
 nodes=$(awk '{ print $1 }' <<<"$members" | xargs)
+for node in $nodes; do
+  is_healthy "$node" || say "Waiting for $node to be healthy. To undo an earlier fault: npx dstack-cluster fault heal"
+done
 wait_for_members

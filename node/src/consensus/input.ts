@@ -26,6 +26,8 @@ export type EndpointsProbed = {
   readonly kind: "endpoints-probed";
   /** The leader, if its endpoint has not responded for too long. */
   readonly unreachableLeader: MemberId | null;
+  /** For how long it has not. */
+  readonly unreachableMs: number;
   readonly reachable: readonly MemberId[];
 };
 /** Messages can now reach this boot, until it is `disconnected`. */

@@ -5,7 +5,6 @@
  * Time is counted in rounds, so that a pause of this node does not count against the leader.
  */
 import type { EndpointsProbed } from "../consensus/input.ts";
-import { endpointTimeoutMs } from "../consensus/leadership/clientEndpoints.ts";
 import type { MemberId } from "../consensus/state/ids.ts";
 import type { MemberRecord } from "./ports.ts";
 
@@ -21,15 +20,17 @@ export type EndpointMonitorOptions = {
 };
 
 export const probeEveryMs = 2_000;
+const endpointTimeoutMs = 10_000;
 /** The leader's endpoint is unreachable when no probe was answered for so many rounds. */
 const silentRoundsMin = endpointTimeoutMs / probeEveryMs;
 /** A successor must have answered within so many rounds. */
 const successorRoundsMax = 2;
 /**
- * Anyone who can flood a leader's endpoint can have it replaced, and each election costs gas. So each report within
- * this many rounds, an hour, doubles the time until the next.
+ * Anyone who can flood a leader's endpoint can have it replaced, and each election costs gas. So after a few such
+ * elections within this many rounds, an hour, each further one doubles the time until the next.
  */
 const backoffRounds = 1_800;
+const electionsWithoutBackoff = 3;
 
 /** @returns the function to call every `probeEveryMs` */
 export function createEndpointMonitor(options: EndpointMonitorOptions): () => void {
@@ -39,8 +40,10 @@ export function createEndpointMonitor(options: EndpointMonitorOptions): () => vo
   let watched: MemberId | null = null;
   let watchedSince = 0;
   let isReported = false;
-  /** The rounds in which earlier reports ended. */
-  let recentReports: readonly number[] = [];
+  /** The leader that was reported last, until its endpoint responds or another member leads. */
+  let suspected: MemberId | null = null;
+  /** The rounds in which a reported leader was replaced. */
+  let elections: readonly number[] = [];
 
   function send(member: MemberRecord): void {
     void probe(member, endpointTimeoutMs).then((hasAnswered) => {
@@ -48,14 +51,13 @@ export function createEndpointMonitor(options: EndpointMonitorOptions): () => vo
     });
   }
 
-  function reportUnreachable(unreachableLeader: MemberId | null): void {
+  function reportUnreachable(unreachableLeader: MemberId | null, unreachableMs = 0): void {
     if (unreachableLeader === null && !isReported) return;
     isReported = unreachableLeader !== null;
-    if (!isReported) recentReports = [...recentReports, round];
     const reachable = [...answeredIn]
       .filter(([, answered]) => round - answered <= successorRoundsMax)
       .map(([id]) => id);
-    report({ kind: "endpoints-probed", unreachableLeader, reachable });
+    report({ kind: "endpoints-probed", unreachableLeader, unreachableMs, reachable });
   }
 
   return () => {
@@ -67,9 +69,12 @@ export function createEndpointMonitor(options: EndpointMonitorOptions): () => vo
       reportUnreachable(null);
     }
     if (leader === null) return;
-    recentReports = recentReports.filter((ended) => round - ended < backoffRounds);
+    if (suspected !== null && suspected !== leader) elections = [...elections, round];
+    elections = elections.filter((heldIn) => round - heldIn < backoffRounds);
+    const doublings = Math.max(0, elections.length + 1 - electionsWithoutBackoff);
     const silentRounds = round - Math.max(watchedSince, (answeredIn.get(leader) ?? 0) + 1);
-    reportUnreachable(silentRounds >= silentRoundsMin * 2 ** recentReports.length ? leader : null);
+    suspected = silentRounds >= silentRoundsMin * 2 ** doublings ? leader : null;
+    reportUnreachable(suspected, silentRounds * probeEveryMs);
     for (const member of members()) if (member.id === leader || silentRounds > 1) send(member);
   };
 }

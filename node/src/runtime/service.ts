@@ -254,6 +254,8 @@ export type Service = {
     client?: Pick<AbortSignal, "aborted">,
   ): Promise<Placed>;
   query<Value>(consistency: Consistency, query: Query<Value>): Promise<Value>;
+  /** Whether any call has waited for a leader since then, by `performance.now()`. */
+  readonly wasLeaderlessSince?: (sinceMs: number) => boolean;
   status(): NodeStatus;
   /** The part of the status that every answer of etcd's API carries. It is cheap to ask for. */
   position(): NodePosition;

@@ -61,15 +61,28 @@ test("time in which the leader was silent to the members too does not count", as
   expect(await untilReported()).toBe(10_000);
 });
 
-test("each report doubles the time until the next, for an hour", async () => {
+test("after three elections each further one doubles the time, for an hour", async () => {
   const { world, untilReported } = startMonitor();
   const times = [];
-  for (const { member } of [a, c, a]) {
+  for (const { member } of [a, c, a, c, a]) {
     Object.assign(world, { leader: member, blocked: new Set([member]) });
     times.push(await untilReported());
   }
+  expect(times).toEqual([10_000, 10_000, 10_000, 20_000, 40_000]);
+  expect(world.latest?.unreachableMs).toBe(40_000);
   world.leader = c.member;
   await untilReported(3_600_000);
   world.blocked.add(c.member);
-  expect([...times, await untilReported()]).toEqual([10_000, 20_000, 40_000, 10_000]);
+  expect(await untilReported()).toBe(10_000);
+});
+
+test("an outage that ends without an election does not lengthen the time", async () => {
+  const { world, untilReported } = startMonitor();
+  for (let outage = 0; outage < 5; outage += 1) {
+    world.blocked.add(a.member);
+    expect(await untilReported()).toBe(10_000);
+    world.blocked.clear();
+    await untilReported(0);
+    await untilReported(4_000);
+  }
 });

@@ -10,9 +10,6 @@ import type { MemberId } from "../state/ids.ts";
 import type { Replica } from "../state/replica.ts";
 import { heardLately } from "./peers.ts";
 
-/** A leader is suspected when its endpoint has not responded for at least this long. */
-export const endpointTimeoutMs = 10_000;
-
 /** @returns null if the leader's endpoint answers, or no member that could lead has one that does */
 export function chooseReachableSuccessor(replica: Replica, view: ContractView): MemberId | null {
   const { endpoints, suspicion, setup } = replica;

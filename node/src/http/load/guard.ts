@@ -50,6 +50,24 @@ export function guardService(service: Service, limits: ConcurrencyBounds = callL
   const proofs = createConcurrencyLimit(exactly(proofsMax), nowMs);
   // The same process also verifies members' quotes, one after another, at tens of milliseconds each.
   const admissions = createConcurrencyLimit(exactly(quotesMax), nowMs);
+
+  async function within<T>(window: ConcurrencyLimit, call: () => Promise<T>): Promise<T> {
+    if (!window.hasRoom()) throw overloaded(`${window.allowed()} calls are under way already`);
+    const sinceMs = nowMs();
+    let ending: Ending = "answered";
+    window.begin();
+    try {
+      return await call();
+    } catch (error) {
+      ending = endingOf(error);
+      throw error;
+    } finally {
+      // A call that an election made slow is no sign of a queue.
+      const wasLeaderless = ending === "answered" && service.wasLeaderlessSince?.(sinceMs) === true;
+      window.end(sinceMs, wasLeaderless ? "leaderless" : ending);
+    }
+  }
+
   return {
     writes,
     reads,
@@ -74,20 +92,6 @@ export function guardService(service: Service, limits: ConcurrencyBounds = callL
 
 function roomOf({ underWay, allowed }: ConcurrencyLimit): Room {
   return { underWay: underWay(), allowed: allowed() };
-}
-
-async function within<T>(window: ConcurrencyLimit, call: () => Promise<T>): Promise<T> {
-  if (!window.hasRoom()) throw overloaded(`${window.allowed()} calls are under way already`);
-  const sinceMs = performance.now();
-  window.begin();
-  try {
-    const answer = await call();
-    window.end(sinceMs, "answered");
-    return answer;
-  } catch (error) {
-    window.end(sinceMs, endingOf(error));
-    throw error;
-  }
 }
 
 function endingOf(error: unknown): Ending {

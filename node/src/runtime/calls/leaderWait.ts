@@ -12,6 +12,8 @@ export type LeaderWaitOptions = {
   readonly nowMs: () => number;
   /** Maximum time for a call, with all its attempts. */
   readonly callMsMax: number;
+  /** Called when a call has waited for a leader, just before it is sent again. */
+  readonly onRetry: () => void;
 };
 
 export type WaitingCall<Result> = {
@@ -79,6 +81,7 @@ export function createLeaderWait(options: LeaderWaitOptions): WaitForLeader {
       if (hasFault(error, ["leader.lost"])) lost = error;
       await nextChance(signal);
       if (signal.aborted) break;
+      options.onRetry();
       try {
         return await withTimeout(attempt(signal), remainingMs(), () => timedOut(kind, callMsMax));
       } catch (next) {

@@ -11,6 +11,7 @@ import { type Cluster, serving } from "./cluster.ts";
 const probed = (leader: Boot | null, ...reachable: readonly Boot[]): Input => ({
   kind: "endpoints-probed",
   unreachableLeader: leader?.member ?? null,
+  unreachableMs: 10_000,
   reachable: reachable.map(({ member }) => member),
 });
 

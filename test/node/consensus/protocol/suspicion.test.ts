@@ -220,3 +220,11 @@ test("8.12 nor does a leader that stood still take its members for silent", () =
   leads.take(a, ...later.flatMap((one) => [one, hear(b, reportOf(1))]));
   expect(leads.effects(a).map(({ kind }) => kind)).toContain("hand-over");
 });
+
+test("8.1 a new leader that is not heard at all is reported as silent, and one that is heard as not serving", () => {
+  const causes = (replica: Replica) =>
+    ofKind(takeAll(replica, [tick(1_501)]).effects, "note").map(({ detail: { cause } }) => cause);
+  expect(causes(idleSince(500))).toEqual(["silent"]);
+  const heard = takeAll(idleSince(500), [tick(1_400), hear(c, reportOf(2))]).replica;
+  expect(causes(heard)).toEqual(["not-serving"]);
+});

@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { term } from "../../../../node/src/consensus/state/ids.ts";
 import { guardService } from "../../../../node/src/http/load/guard.ts";
 import { CallError } from "../../../../node/src/runtime/calls/calls.ts";
 import type { CallFault } from "../../../../node/src/runtime/ports.ts";
@@ -30,6 +31,19 @@ test.each<[CallFault]>([
   [{ code: "overloaded", retryAfterMs: 1_000 }],
 ])("a call that waited in vain, or was turned away, narrows the window: $code", async (fault) => {
   expect(await allowedAfter(fault)).toBe(8);
+});
+
+test.each([
+  [true, limits.callsFirst],
+  [false, 8],
+])("a slow success narrows the window unless there was an election: %s", async (was, allowed) => {
+  const slow: Partial<Service> = {
+    command: async () => ({ index: 1, term: term(1), result: "" }),
+    wasLeaderlessSince: () => was,
+  };
+  const { service, writes } = guardService(slow as Service, limits);
+  await service.command(request, true);
+  expect(writes.allowed()).toBe(allowed);
 });
 
 test("who asks for quotes without end takes neither reads' room nor the host's time", async () => {

@@ -109,8 +109,10 @@ test.each([
       declined.add(kind);
       return { kind: "failed", fault };
     });
+    expect(service.wasLeaderlessSince?.(nowMs())).toBe(false);
     const calls = [service.command(request, true), service.query("linearizable", count)];
     expect(await Promise.all(calls)).toMatchObject([{ index: 7 }, { value: null }]);
+    expect(service.wasLeaderlessSince?.(nowMs())).toBe(true);
   },
 );
 

@@ -25,6 +25,7 @@ function start(
     canReachLeader: () => state.hasLeader,
     nowMs: Date.now,
     callMsMax,
+    onRetry: () => undefined,
   });
   async function attempt(signal?: CallSignal): Promise<string> {
     const ending = endings[state.attempts];
