@@ -29,9 +29,9 @@ test("`up --wait` returns once the ready message is printed, with the published 
   expect(message).toContain(`curl ${project.urls[1]}/status`);
 });
 
-test("the chain is published, and leaves 8545 to the project with the default ports", async () => {
+test("the chain of a project with other ports is published on a free port of 127.0.0.1", async () => {
   const address = (await project.compose("port", "chain", "8545")).trim();
-  expect(address).toMatch(/^127\.0\.0\.1:48\d{3}$/);
+  expect(address).toMatch(/^127\.0\.0\.1:85[2-4]\d$/);
   const chainId = await rpcEndpoint(`http://${address}`, 0, 60_000).call("eth_chainId", []);
   expect(Number(chainId)).toBe(31_337);
 });
