@@ -202,7 +202,7 @@ test("the example of the documentation runs as it is written", async () => {
   const printed = await runExample(guide, basePort, (text) =>
     text.replace(".cluster/", `${cluster.layout.dataDir}/`),
   );
-  expect(printed.match(/value: \d+/g)).toHaveLength(2);
+  expect(printed.match(/\bvalue: \d+/g)).toHaveLength(2);
 });
 
 test("without one of three members, those whose keys are checked relay for one another", async () => {
