@@ -66,11 +66,9 @@ export const distributedCounter: readonly Row[] = [
   }),
   row("D5", "/log has each increment", async () => {
     const { operation_id: index, new_value: value } = await call("POST /increment");
-    await shows(`/log?from=${index}&limit=1`, {
-      entries: [{ index, result: value }],
-      operations: [{ operation: "increment", new_value: value }],
-      total_operations: 1,
-    });
+    await shows(`/log?from=${index}&limit=1`, { entries: [{ index, result: value }] });
+    const operation = expect.objectContaining({ operation_id: index, new_value: value });
+    await shows("/log", { operations: expect.arrayContaining([operation]) });
   }),
   row("D6", "/health is well at every member", async () => {
     expect(await atEach("/health")).toMatchObject(Array(3).fill({ ok: true, status: "healthy" }));

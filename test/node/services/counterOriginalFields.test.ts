@@ -162,6 +162,7 @@ test("/log lists the page's increments as operations", async () => {
     ],
     total_operations: 2,
   });
+  expect(await get({ log }, "/log?limit=1000")).toEqual({ entries, firstIndex: 1, lastIndex: 6 });
 });
 
 test("/health says healthy with 200, and keeps the numeric status of a problem document", async () => {

@@ -200,30 +200,32 @@ async function log({ service, services, jobs }: Parts, context: Context): Promis
   });
   const shown = shownIn(context);
   const mayRead = readableBy(await rightsFor(service, shown));
-  const { texts, ...page } = await jobs.inSteps(logSteps(() => service.log(from, limit, mayRead)));
-  const added = await computeAddedFields(services, { service, route: "GET /log", shown }, page);
-  const answer = answerJson({ firstIndex: page.firstIndex, lastIndex: page.lastIndex, ...added });
-  return { ...answer, body: `{"entries":[${texts.join(",")}],${answer.body.slice(1)}` };
+  const read = () => service.log(from, limit, mayRead);
+  // Clients of earlier systems send no parameters. Their fields would make a large page a third larger.
+  if (searchOf(context) !== "") return jobs.inSteps(logSteps(read));
+  const entries: LogRecord[] = [];
+  const answer = await jobs.inSteps(logSteps(read, (entry) => entries.push(entry)));
+  const request = { service, route: "GET /log", shown };
+  const added = answerJson(await computeAddedFields(services, request, { entries })).body;
+  if (added === "{}") return answer;
+  return { ...answer, body: `${answer.body.slice(0, -1)},${added.slice(1)}` };
 }
 
-/** `texts` has each entry as JSON. */
-type EncodedPage = LogPage & { readonly texts: readonly string[] };
-
 /** A page ends early, after the entry with which it has grown as long as the longest answer of the store. */
-function* logSteps(read: () => LogPage): Steps<EncodedPage> {
+function* logSteps(read: () => LogPage, onEntry?: (entry: LogRecord) => void): Steps<Answer> {
   const { entries, ...bounds } = read();
-  const taken: LogRecord[] = [];
   const texts: string[] = [];
   let length = 0;
   for (const entry of entries) {
     const { body } = answerJson(entry);
-    taken.push(entry);
+    onEntry?.(entry);
     texts.push(body);
     length += body.length;
     if (length > rangeBytesMax) break;
     yield;
   }
-  return { ...bounds, entries: taken, texts };
+  const answer = answerJson(bounds);
+  return { ...answer, body: `{"entries":[${texts.join(",")}],${answer.body.slice(1)}` };
 }
 
 async function receipt({ service }: AppOptions, context: Context): Promise<Answer> {

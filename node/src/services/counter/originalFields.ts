@@ -83,8 +83,11 @@ const operation = z.object({
 
 const log = addedFields(
   z.object({
-    operations: z.array(operation).describe("the increments among this page's entries"),
-    total_operations: z.int().describe("the length of `operations`"),
+    operations: z
+      .array(operation)
+      .optional()
+      .describe("the increments in this page; only without `from` and `limit`"),
+    total_operations: z.int().optional().describe("the length of `operations`"),
   }),
   ({ entries }: LogPage, context) => {
     const node = context.node();
