@@ -53,7 +53,7 @@ export type NodeState = {
   waitingFor: string | null;
   /** Why the others would not accept this boot; null if they would, as far as it knows. */
   attestation: string | null;
-  /** Whose root certificate quotes are checked against. */
+  /** The root certificate against which quotes are checked. */
   attestationRoot: "intel" | "other" | null;
   stopping: boolean;
 };
