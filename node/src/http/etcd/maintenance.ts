@@ -13,7 +13,7 @@ import { clientWork } from "../../runtime/lib/clientWork.ts";
 import { idOf } from "../../runtime/report/etcdId.ts";
 import { recordsAt } from "../../store/snapshot.ts";
 import type { Steps } from "../../store/steps.ts";
-import type { Moment, Store } from "../../store/store.ts";
+import { type Moment, type Store, whileKept } from "../../store/store.ts";
 import type { Call } from "./context.ts";
 import { type Method, method } from "./method.ts";
 import { asRoot, readingAt } from "./methods.ts";
@@ -75,13 +75,18 @@ async function hashKeys({ service, signal }: Call, requested: number) {
     const revision = revisionFor(readingAt(store, at), requested);
     return { store, revision, compacted: compactedBefore(lookup, requested) ?? at.compacted };
   };
-  // A linearizable read lets members that are asked in turn answer for the same revision. A member that is cut off
-  // answers from its own store.
-  const { store, compacted, revision } = await service.store
-    .read("linearizable", begin, { waitsForLeader: false })
-    .catch(() => service.store.read("local", begin));
-  const hash = await clientWork.runSteps(hashSteps(store, revision, signal));
-  return { header: create(header, { revision }), hash, compact_revision: compacted };
+  for (;;) {
+    // A linearizable read lets members that are asked in turn answer for the same revision. A member that is cut off
+    // answers from its own store.
+    const { store, compacted, revision } = await service.store
+      .read("linearizable", begin, { waitsForLeader: false })
+      .catch(() => service.store.read("local", begin));
+    const steps = whileKept(hashSteps(store, revision, signal), { store, at: { data: revision } });
+    const hash = await clientWork.runSteps(steps);
+    // After a compaction, `begin` refuses a requested revision, or takes the newest one again.
+    if (hash === null) continue;
+    return { header: create(header, { revision }), hash, compact_revision: compacted };
+  }
 }
 
 function* hashSteps(store: Store, revision: number, signal: Call["signal"]): Steps<number> {
@@ -96,7 +101,6 @@ function* hashSteps(store: Store, revision: number, signal: Call["signal"]): Ste
     yield;
     bytesHashed = 0;
     if (signal.aborted) throw new EtcdError("deadline");
-    if (revision < store.compacted) throw new EtcdError("compacted");
   }
   return hash;
 }

@@ -79,6 +79,7 @@ test("a revision that is compacted between two steps is not told in part", () =>
   const { store, steps } = deletedAtOnce();
   steps.next();
   store.compacted = 4;
-  tidy(store, momentOf(store));
+  // Each call forgets a thousand changes: the puts, and half of the deletions.
+  for (const _ of [1, 2, 3]) tidy(store, momentOf(store));
   expect(finish(steps)).toBeNull();
 });
