@@ -45,6 +45,7 @@ function serviceAt(
   forwarded = createForwarded(nowMs),
   replica = followerOfA(),
   stepDown: Member["stepDown"] = async () => undefined,
+  overrides: Partial<Member> = {},
 ): Service {
   const limits = { commandMsMax: 1_000, readMsMax: 1_000, waitingMax: 100 };
   const member: Partial<Member> = {
@@ -55,6 +56,8 @@ function serviceAt(
     chainView: () => null,
     peers: () => ({ request }) as Peers,
     stepDown,
+    isCaughtUp: () => replica.status === "normal",
+    ...overrides,
   };
   const self = { bootKey: b.bootKey, endpoint: "http://b", version: "0", startedMs: 0 };
   return createService({
@@ -207,4 +210,19 @@ test("leadership is handed on at a client's word once in ten minutes: each time 
     fault: { code: "overloaded", retryAfterMs: 600_000 },
   });
   expect(asked).toEqual([c.member]);
+});
+
+test("a member that has rejoined answers nothing from its own state until it has applied its log", async () => {
+  const replicated = { ...createReplicated(storeOptions), isWhole: () => false };
+  const applying = { replicated, isCaughtUp: () => false };
+  const service = serviceAt(() => expect.unreachable(), undefined, undefined, undefined, applying);
+  const reason = "this boot has not applied its log yet";
+  const fault = { code: "node.unavailable", reason };
+  for (const consistency of ["local", "uncommitted"] as const) {
+    await expect(service.query(consistency, count)).rejects.toMatchObject({ fault });
+    await expect(service.store.read(consistency, () => null)).rejects.toMatchObject({ fault });
+  }
+  await expect(service.store.copy()).rejects.toMatchObject({ fault });
+  expect(() => service.store.subscribe(() => undefined)).toThrow(reason);
+  expect(() => service.store.size()).toThrow(reason);
 });

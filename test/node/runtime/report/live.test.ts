@@ -18,6 +18,7 @@ function nodeAt(anchorIndex: number | null) {
   const anchor = anchorIndex === null ? null : { index: anchorIndex };
   const member: Partial<Member> = {
     runner: { replica: () => replica } as Member["runner"],
+    isCaughtUp: () => replica.status === "normal",
     replicated: { appliedIndex: () => replica.commitIndex } as Member["replicated"],
     chainView: () => ({ view: viewOf(replica, anchor), readAtMs: 0 }),
     removal: () => null,

@@ -77,6 +77,7 @@ function stationWith(known: NodeState["verdicts"]): NodeState {
   };
   const member: Partial<Member> = {
     runner: { replica: () => replica } as Member["runner"],
+    isCaughtUp: () => replica.status === "normal",
     chainView: () => ({ view, readAtMs: nowMs }),
     peers: () => ({ traffic: () => traffic }) as unknown as Peers,
   };

@@ -60,6 +60,7 @@ function stationWith(
   for (const { tokenId } of all) names.add(tokenId, `node${tokenId}`);
   const member: Partial<Member> = {
     runner: { replica: () => replica } as Member["runner"],
+    isCaughtUp: () => replica.status === "normal",
     replicated: { appliedIndex: () => replica.commitIndex } as Member["replicated"],
     chainView: contractStatus.chainView,
     removal: contractStatus.removal,
@@ -356,4 +357,13 @@ test("without a leader and without the chain, a node reports that the election w
   expect(reasonOf({ ...survivor, chainProblem })).toContain(`it waits for ${waitingFor}`);
   const follower = stationWith(hearing(alone, 10), [viewWith(all)]);
   expect(statusOf({ ...follower, chainProblem }, nowMs)).not.toHaveProperty("waitingFor");
+});
+
+test("a member that has rejoined is recovering and unhealthy until it has applied its log", () => {
+  const rejoined = stationWith({ ...hearing(alone, 10), registered: false }, [viewWith(all)]);
+  const member = { ...(rejoined.member ?? expect.unreachable()), isCaughtUp: () => false };
+  const applying = { ...rejoined, member };
+  expect(reasonOf(applying)).toBe("recovering: this boot has not applied its log yet");
+  expect(statusOf(applying, nowMs).role).toBe("recovering");
+  expect(statusOf(rejoined, nowMs).role).toBe("follower");
 });
