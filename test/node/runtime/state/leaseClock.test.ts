@@ -5,6 +5,7 @@ import {
   leaseGrantRequest,
   leaseKeepAliveRequest,
   leaseKeepAliveResponse,
+  leaseRevokeRequest,
 } from "../../../../node/src/commands/etcd/schema.ts";
 import { decode, encode } from "../../../../node/src/commands/etcd/wire.ts";
 import { encodeRequest } from "../../../../node/src/commands/request.ts";
@@ -60,10 +61,13 @@ function leader() {
     if (outcome?.kind !== "applied") return expect.fail("expected an answer");
     return decode(leaseKeepAliveResponse, Buffer.from(outcome.result, "latin1")).TTL;
   };
-  ask("etcd/lease-grant", encode(leaseGrantRequest, create(leaseGrantRequest, { ID, TTL })));
+  const grant = (TTL: number) => ask("etcd/lease-grant", encode(leaseGrantRequest, { ID, TTL }));
+  grant(TTL);
   clock.sweep(leadingIn(1));
   return {
     clock,
+    grant,
+    revoke: () => ask("etcd/lease-revoke", encode(leaseRevokeRequest, { ID })),
     keepAlive,
     asked: () => asked.length,
     pass(more: number) {
@@ -116,4 +120,14 @@ test("in each term that it leads, a lease has its full time, however soon the te
   pass(1);
   clock.sweep(leadingIn(3));
   expect(asked()).toBe(1);
+});
+
+test("a lease that is granted again under the same id has its own time", () => {
+  const { clock, grant, revoke, keepAlive, pass, carryOutAsked } = leader();
+  revoke();
+  grant(600);
+  pass(TTL);
+  clock.sweep(leadingIn(1));
+  carryOutAsked();
+  expect(keepAlive()).toBe(600);
 });
