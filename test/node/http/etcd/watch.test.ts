@@ -1,11 +1,14 @@
 import { expect, onTestFinished, test } from "vitest";
 import { create } from "../../../../node/src/commands/etcd/message.ts";
-import { watchCreateRequest } from "../../../../node/src/commands/etcd/schema.ts";
-import { eventsFor, historyOf } from "../../../../node/src/http/etcd/watch.ts";
+import { watchCreateRequest, watchRequest } from "../../../../node/src/commands/etcd/schema.ts";
+import { fromJson } from "../../../../node/src/http/etcd/json.ts";
+import { eventsFor, historyOf, watch } from "../../../../node/src/http/etcd/watch.ts";
 import { bytesOf, noBytes } from "../../../../node/src/store/bytes.ts";
 import { deleteKeys, put } from "../../../../node/src/store/keyspace.ts";
 import { finish } from "../../../../node/src/store/steps.ts";
 import { emptyStore, momentOf, tidy } from "../../../../node/src/store/store.ts";
+import { loneStore } from "../../../support/loneStore.ts";
+import { fixture } from "../fixture.ts";
 import { base64, client, patience } from "./client.ts";
 
 type Told = {
@@ -21,7 +24,7 @@ test("a large revision comes in fragments to who asks for them, and else in one 
   }
   const watching = new AbortController();
   onTestFinished(() => watching.abort());
-  const watch = (fragment: boolean) => {
+  const open = (fragment: boolean) => {
     const told: Told[] = [];
     const create_request = { key: base64("a"), range_end: base64("z"), prev_kv: true, fragment };
     void listen("etcdserverpb.Watch/Watch", { create_request }, watching.signal, (answer) => {
@@ -30,7 +33,7 @@ test("a large revision comes in fragments to who asks for them, and else in one 
     });
     return told;
   };
-  const [whole, parted] = [watch(false), watch(true)];
+  const [whole, parted] = [open(false), open(true)];
   await ask("etcdserverpb.KV/DeleteRange", { key: base64("a"), range_end: base64("z") });
 
   const keysOf = (told: readonly Told[]) =>
@@ -65,8 +68,8 @@ function deletedAtOnce() {
   }
   deleteKeys(store.data, { from: key(0), to: null }, 3);
   const options = create(watchCreateRequest, { key: key(0), range_end: bytesOf("\0") });
-  const watch = { options, intervals: [{ from: key(0), to: null }], seen: 2 };
-  return { store, steps: eventsFor(watch, historyOf(store, momentOf(store))) };
+  const resumed = { options, intervals: [{ from: key(0), to: null }], seen: 2 };
+  return { store, steps: eventsFor(resumed, historyOf(store, momentOf(store))) };
 }
 
 test("the events of a large revision are collected in steps, and come together", () => {
@@ -82,4 +85,28 @@ test("a revision that is compacted between two steps is not told in part", () =>
   // Each call forgets a thousand changes: the puts, and half of the deletions.
   for (const _ of [1, 2, 3]) tidy(store, momentOf(store));
   expect(finish(steps)).toBeNull();
+});
+
+test("a member that is behind a resumed watch reports progress only once it has caught up", async () => {
+  const store = loneStore();
+  const { service } = fixture({ store });
+  const watching = new AbortController();
+  onTestFinished(() => watching.abort());
+  const progress: number[] = [];
+  const { receive } = watch(
+    { service, signal: watching.signal, caller: null, address: "" },
+    {
+      send({ watch_id, header }) {
+        if (watch_id === -1) progress.push(header?.revision ?? 0);
+        return true;
+      },
+      end: () => undefined,
+    },
+  );
+  // The client has seen revision 3 at another member. This one is at revision 1.
+  receive(fromJson(watchRequest, { create_request: { key: base64("k"), start_revision: 4 } }));
+  receive(fromJson(watchRequest, { progress_request: {} }));
+  const { ask } = client({ store });
+  for (const key of ["a", "b"]) await ask("etcdserverpb.KV/Put", { key: base64(key) });
+  await expect.poll(() => progress, patience).toEqual([3]);
 });
