@@ -210,8 +210,8 @@ export type StoreAccess = {
 };
 
 /**
- * Approximate bytes in memory. `held` leaves out replaced versions. When it exceeds the quota, the leader refuses to
- * write keys, but still deletes them.
+ * Approximate bytes in memory. `held` leaves out replaced versions and deletions. When it exceeds the quota, the
+ * leader refuses to write keys, but still deletes them.
  */
 export type StoreSize = {
   readonly all: number;

@@ -69,6 +69,20 @@ test("in a full store old revisions go first; then keys can be deleted, and noth
   expect(await alarms()).not.toHaveProperty("alarms");
 });
 
+test("a store that is full of keys without values takes writes again once they are deleted", async () => {
+  const store = loneStore({ quotaBytes: 100_000 });
+  const { ask } = client({ store });
+  const put = (key: string) => ask("etcdserverpb.KV/Put", { key: base64(key) });
+  const full = (async () => {
+    for (let at = 0; at < 1_000; at += 1) await put(`k${at}`);
+  })();
+  await expect(full).rejects.toThrow("database space exceeded");
+  await ask("etcdserverpb.KV/DeleteRange", { key: base64("k"), range_end: base64("l") });
+  expect(store.size().held).toBe(0);
+  for (let count = 0; count < 20; count += 1) await put("again");
+  expect(store.size().all).toBeLessThan(100_000);
+});
+
 test("the largest entry fits into a frame between members", () => {
   expect(defaultLimits.frameBytesMax).toBeGreaterThan(entryBytesMax + 65_536);
 });

@@ -70,6 +70,12 @@ test("every revision that is not compacted reads as it was, whatever came after 
         if (space.revision === next) {
           plain[next] = [...before].sort(([a], [b]) => (a < b ? -1 : 1));
         }
+        const liveBytes = held(space, space.revision).map(
+          ([name, value]) => 300 + name.length + value.length,
+        );
+        expect(space.bytes - space.historyBytes).toBe(
+          liveBytes.reduce((sum, bytes) => sum + bytes, 0),
+        );
         for (let revision = compacted; revision <= space.revision; revision += 1) {
           expect(held(space, revision)).toEqual(plain[revision]);
         }
@@ -79,7 +85,7 @@ test("every revision that is not compacted reads as it was, whatever came after 
       expect(space.newest.size).toBe(plain[space.revision]?.length);
       const anew = emptyKeyspace();
       for (const run of space.newest.runs) for (const version of run) lay(anew, version);
-      expect([space.bytes, space.replacedBytes]).toEqual([anew.bytes, 0]);
+      expect([space.bytes, space.historyBytes]).toEqual([anew.bytes, 0]);
     }),
   );
 });
