@@ -30,6 +30,9 @@ export type Limits = {
   readonly repeatMs: number;
   /** Repeating ends after this time: then the main thread hangs, and the others need another leader. */
   readonly repeatMsMax: number;
+  /** The total time of repeating in a minute. Stalls of at most `freeStallMs` depose no leader, and do not count. */
+  readonly repeatMsPerMinute: number;
+  readonly freeStallMs: number;
   /** Unanswered requests of one channel, in each direction. */
   readonly requestsMax: number;
   readonly redialMsMin: number;
@@ -64,6 +67,8 @@ export const defaultLimits: Limits = {
   lateMs: 250,
   repeatMs: 150,
   repeatMsMax: 3_000,
+  repeatMsPerMinute: 5_000,
+  freeStallMs: 1_000,
   requestsMax: 4_096,
   redialMsMin: 50,
   redialMsMax: 1_000,

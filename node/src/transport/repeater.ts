@@ -4,7 +4,8 @@
  * A node does all its work on one thread, and some of it takes long: a large deletion, a garbage collection. The others
  * would take the leader for dead and vote it out. So a second thread keeps the leader's last heartbeats. When the main
  * thread is late, the second one sends them again over its own connections, until the main thread is back or
- * `repeatMsMax` have passed: a process that hangs for ever has to be replaced.
+ * `repeatMsMax` have passed: a process that hangs for ever has to be replaced. So has one that stalls too often
+ * (repeatBudget.ts).
  *
  * Safety assumes: a message may come twice, and late (the fault model in protocol.md).
  */
@@ -16,6 +17,7 @@ import { encodeFrame } from "./codec.ts";
 import { type Target, targetOf } from "./dialler.ts";
 import { type BootIdentity, tlsOptions } from "./identity.ts";
 import type { Limits } from "./limits.ts";
+import { createRepeatBudget } from "./repeatBudget.ts";
 
 /** The ALPN protocol of connections for heartbeats only. Members that do not know it refuse it. */
 export const heartbeatProtocol = "dstack-cluster-heartbeat";
@@ -29,6 +31,8 @@ export type Repeater = {
 };
 
 type Heartbeat = { readonly key: BootKey; readonly target: Target; readonly frame: Uint8Array };
+/** The main thread's message on each turn. */
+type Turn = { readonly heartbeats: readonly Heartbeat[]; readonly allowedMs: number };
 type Noted = {
   readonly peerEndpoint: string;
   readonly message: Extract<Message, { readonly kind: "append" }>;
@@ -48,13 +52,15 @@ export function createRepeater({
 }): Repeater {
   const noted = new Map<BootKey, Noted>();
   let thread: Worker | null = null;
-  let led = false;
+  const budget = createRepeatBudget(limits);
+  /** When the main thread last had a turn; null if it did not lead then. */
+  let ledMs: number | null = null;
 
   /** The thread starts with the first leadership, because it takes some 10 MB. */
   function start(): Worker {
-    const { lateMs, repeatMs, repeatMsMax } = limits;
+    const { lateMs, repeatMs } = limits;
     const options = { ...tlsOptions(identity), ALPNProtocols: [heartbeatProtocol] };
-    const workerData = { options, lateMs, repeatMs, repeatMsMax };
+    const workerData = { options, lateMs, repeatMs };
     // Passed as text: to load a file of its own, the thread would need another 12 MB for TypeScript.
     const started = new Worker(`(${repeat})()`, { eval: true, workerData });
     started.on("message", ({ ms, heartbeats }: Repeated) => {
@@ -88,12 +94,14 @@ export function createRepeater({
       noted.set(to.bootKey, { peerEndpoint, message, atMs: performance.now() });
     },
     cameRound(leads) {
-      if (!leads && !led) return;
-      led = leads;
+      if (!leads && ledMs === null) return;
+      const nowMs = performance.now();
+      const allowedMs = budget.onTurn(nowMs, nowMs - (ledMs ?? nowMs));
+      ledMs = leads ? nowMs : null;
       if (!leads) noted.clear();
       const next = heartbeats();
       if (next.length > 0) thread ??= start();
-      thread?.postMessage(next);
+      thread?.postMessage({ heartbeats: next, allowedMs } satisfies Turn);
     },
     async close() {
       await thread?.terminate();
@@ -112,13 +120,14 @@ function repeat(): void {
   };
   const { connect } = process.getBuiltinModule("node:tls");
   const { parentPort, workerData } = process.getBuiltinModule("node:worker_threads");
-  const { options, lateMs, repeatMs, repeatMsMax } = workerData;
+  const { options, lateMs, repeatMs } = workerData;
   const redialMs = 5_000;
   const unsentBytesMax = 65_536;
   const links = new Map<string, Link>();
   const notBeforeMs = new Map<string, number>();
   let heartbeats: readonly Heartbeat[] = [];
   let cameRoundMs = 0;
+  let allowedMs = 0;
   let sent = 0;
 
   function open({ key, target }: Heartbeat): void {
@@ -142,7 +151,7 @@ function repeat(): void {
 
   const late = setTimeout(say, lateMs);
   function say(): void {
-    if (heartbeats.length === 0 || performance.now() - cameRoundMs > repeatMsMax) return;
+    if (heartbeats.length === 0 || performance.now() - cameRoundMs > allowedMs) return;
     for (const { key, frame } of heartbeats) {
       const link = links.get(key);
       if (link?.isOpen !== true || link.socket.writableLength > unsentBytesMax) continue;
@@ -153,17 +162,17 @@ function repeat(): void {
   }
   let again: NodeJS.Timeout | undefined;
 
-  parentPort?.on("message", (next: readonly Heartbeat[]) => {
+  parentPort?.on("message", (turn: Turn) => {
     clearTimeout(again);
     if (sent > 0) {
       parentPort.postMessage({ ms: Math.round(performance.now() - cameRoundMs), heartbeats: sent });
     }
     sent = 0;
     cameRoundMs = performance.now();
-    heartbeats = next;
-    const keys = new Set(next.map(({ key }) => String(key)));
+    ({ heartbeats, allowedMs } = turn);
+    const keys = new Set(heartbeats.map(({ key }) => String(key)));
     for (const [key, { socket }] of links) if (!keys.has(key)) socket.destroy();
-    for (const each of next) open(each);
+    for (const each of heartbeats) open(each);
     late.refresh();
   });
 }

@@ -81,7 +81,8 @@ test("one slow write leaves the next on the event loop, and several send them to
   expect([await placeOfWrite(4), await placeOfWrite(0.25)]).toEqual(["loop", "loop"]);
   for (let count = 0; count < 3; count += 1) await placeOfWrite(4);
   expect(await placeOfWrite(0.25)).toBe("pool");
-  nowMs += 2_000;
-  expect(await placeOfWrite(0.25)).toBe("loop");
+  await placeOfWrite(2_000);
+  nowMs += 3_600_000;
+  expect([await placeOfWrite(0.25), await placeOfWrite(0.25)]).toEqual(["pool", "loop"]);
   await file.close();
 });

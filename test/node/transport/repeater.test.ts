@@ -8,7 +8,12 @@ import { hash, mandate, noHash, term } from "../../../node/src/consensus/state/i
 import { patienceMs } from "../../support/patience.ts";
 import { alice, bob, digest, eventually, introduce, startPeer, type TestPeer } from "./support.ts";
 
-const limits = { lateMs: 100, repeatMs: 10, repeatMsMax: patienceMs };
+const limits = {
+  lateMs: 100,
+  repeatMs: 10,
+  repeatMsMax: patienceMs,
+  repeatMsPerMinute: 100 * patienceMs,
+};
 
 function appendOf(length: number): Message {
   const previous = { index: 7, term: term(1), hash: hash("0a".repeat(32)) };
@@ -60,6 +65,18 @@ test("heartbeats are no longer repeated once the main thread hangs", async () =>
   }
   expect(repeatedBy(leader)).toBeLessThanOrEqual(hanging.repeatMsMax / limits.repeatMs);
   await eventually(() => follower.messages.map(entriesOf).includes(0));
+});
+
+test("heartbeats are repeated only for as long as the budget lasts", async () => {
+  const budgeted = { ...limits, repeatMsPerMinute: 300, freeStallMs: patienceMs };
+  const [leader, follower] = [await startPeer(alice, { limits: budgeted }), await startPeer(bob)];
+  await introduce(leader, follower);
+  while (repeatedBy(leader) === undefined) {
+    leader.peers.send(follower.boot, appendOf(1));
+    leader.peers.cameRound(true);
+    await delay(3 * budgeted.repeatMsPerMinute);
+  }
+  expect(repeatedBy(leader)).toBeLessThanOrEqual(budgeted.repeatMsPerMinute / limits.repeatMs);
 });
 
 test("who no longer leads leaves no heartbeat behind", async () => {
