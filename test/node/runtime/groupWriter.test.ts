@@ -1,0 +1,93 @@
+/** What waits in memory while the disk completes no write. */
+import { expect, test } from "vitest";
+import type { Send, Write } from "../../../node/src/consensus/effect.ts";
+import { append, compact, logAfter, origin } from "../../../node/src/consensus/state/log.ts";
+import { createGroupWriter, heldSendsMax } from "../../../node/src/runtime/groupWriter.ts";
+import { temporaryFolder } from "../../support/folders.ts";
+import { b } from "../consensus/boots.ts";
+import { reportOf } from "../consensus/support.ts";
+import { appending, firstEntries, openNoting, promised, snapshotAt } from "../storage/sample.ts";
+
+const entries = firstEntries(100);
+const snapshotOf = (index: number) => snapshotAt(entries[index - 1] ?? expect.fail());
+const ofEntries = (from: number, to: number) => appending(entries.slice(from, to));
+
+/** A writer whose first group, with entry 1, does not reach the journal until `release`. */
+async function stalledWriter() {
+  const directory = temporaryFolder();
+  const { journal } = await openNoting(directory);
+  const { promise: released, resolve } = Promise.withResolvers<void>();
+  const groups: (readonly Write[])[] = [];
+  const sent: Send[] = [];
+  let durableIndex = 0;
+  async function write(writes: readonly Write[]): Promise<void> {
+    groups.push(writes);
+    await released;
+    await journal.write(writes);
+  }
+  const writer = createGroupWriter(
+    { journal: { write }, send: (one) => sent.push(one), onDefect: () => expect.fail() },
+    ({ lastIndex }) => {
+      durableIndex = lastIndex;
+    },
+  );
+  /** The replica's log holds the entries after `before`, up to `last`. */
+  function persist(writes: readonly Write[], before: number, last: number): void {
+    const log = compact(append(logAfter(origin), entries.slice(0, last)), before);
+    writer.persist({ kind: "persist", writes }, { log, promised: null });
+    writer.flush();
+  }
+  async function release(lastIndex: number) {
+    resolve();
+    await expect.poll(() => durableIndex).toBe(lastIndex);
+    await journal.close();
+    return (await openNoting(directory)).journal.recovered;
+  }
+  persist([ofEntries(0, 1)], 0, 1);
+  return { writer, persist, release, groups, sent };
+}
+
+test("a snapshot replaces waiting entries that the replica has dropped, and nothing is lost", async () => {
+  const { persist, release, groups } = await stalledWriter();
+  persist([{ kind: "promise", promised: promised(4) }, ofEntries(1, 90)], 0, 90);
+  persist([{ kind: "snapshot", snapshot: snapshotOf(80), keepAfter: 70 }], 70, 90);
+  persist([ofEntries(90, 100)], 70, 100);
+
+  const recovered = await release(100);
+  expect(recovered).toEqual({
+    promised: promised(4),
+    snapshot: snapshotOf(80),
+    entries: entries.slice(80),
+  });
+  const written = groups.flat().flatMap((one) => (one.kind === "entries" ? one.entries : []));
+  expect(written).toHaveLength(1 + 20);
+});
+
+test("a snapshot is written beside waiting entries that the replica still holds", async () => {
+  const { persist, release, groups } = await stalledWriter();
+  persist([ofEntries(1, 90)], 0, 90);
+  persist([{ kind: "snapshot", snapshot: snapshotOf(80), keepAfter: 1 }], 1, 90);
+  await release(90);
+  expect(groups.flat().map(({ kind }) => kind)).toEqual(["entries", "snapshot", "entries"]);
+});
+
+test("only the newest of the leader's snapshots waits", async () => {
+  const { persist, release, groups } = await stalledWriter();
+  for (const index of [20, 40, 60]) {
+    persist([{ kind: "install", snapshot: snapshotOf(index) }], index, index);
+  }
+  expect((await release(60)).snapshot).toEqual(snapshotOf(60));
+  expect(groups.flat().map(({ kind }) => kind)).toEqual(["entries", "install"]);
+});
+
+test("only the newest messages wait", async () => {
+  const { writer, release, sent } = await stalledWriter();
+  const count = 3 * heldSendsMax;
+  for (let commitIndex = 1; commitIndex <= count; commitIndex += 1) {
+    writer.send({ kind: "send", to: b, message: reportOf(1, { commitIndex }), after: "durable" });
+  }
+  expect(sent).toEqual([]);
+  await release(1);
+  expect(sent.length).toBeLessThanOrEqual(heldSendsMax);
+  expect(sent.at(-1)?.message).toMatchObject({ commitIndex: count });
+});
