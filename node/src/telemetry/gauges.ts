@@ -3,7 +3,7 @@
 import { alarmedIn } from "../commands/etcd/alarms.ts";
 import type { NodeState } from "../runtime/nodeState.ts";
 import { attestedCounts } from "../runtime/report/memberReport.ts";
-import { hasLeader, healthOf, statusOf } from "../runtime/report/report.ts";
+import { findDiskProblem, hasLeader, healthOf, statusOf } from "../runtime/report/report.ts";
 import type { NodeStatus } from "../runtime/service.ts";
 import type { Metrics } from "./metrics.ts";
 
@@ -28,6 +28,7 @@ export function watchNode(metrics: Metrics, nodeState: NodeState, calls: Calls):
   gauge("term", () => status().term);
   gauge("mandate", () => status().mandate);
   gauge("healthy", () => (healthOf(nodeState, now()).ok ? 1 : 0));
+  gauge("disk_healthy", () => (findDiskProblem(nodeState) === null ? 1 : 0));
   gauge("members", () => status().members);
   gauge("attested_members", () => attestedCounts(nodeState, now())?.attested ?? null);
   gauge("refused_members", () => attestedCounts(nodeState, now())?.refused ?? null);

@@ -367,3 +367,11 @@ test("a member that has rejoined is recovering and unhealthy until it has applie
   expect(statusOf(applying, nowMs).role).toBe("recovering");
   expect(statusOf(rejoined, nowMs).role).toBe("follower");
 });
+
+test("a member whose disk completes no write is unhealthy, though no write has failed", () => {
+  const diskWaitMs = 7 * alone.setup.suspectAfterMs;
+  expect(healthOf(stationWith({ ...alone, diskWaitMs }, [viewWith(all)]), nowMs)).toEqual({
+    ok: false,
+    reason: `the disk has completed no write for ${diskWaitMs / 1_000} s`,
+  });
+});

@@ -1,0 +1,43 @@
+/** A leader whose disk is stalled hands over, if the others can go on without it (protocol.md, 8.17). */
+import { isCounted } from "../replication/replicate.ts";
+import { isDiskStalled } from "../state/diskStall.ts";
+import type { MemberId } from "../state/ids.ts";
+import { isQuorumOfEach } from "../state/quorum.ts";
+import { emit, type Leading, type Replica, type Step, stay } from "../state/replica.ts";
+import { chooseSuccessor } from "./peers.ts";
+
+export function handOverIfStalled(replica: Replica): Step {
+  const { leadership, view, setup, nowMs } = replica;
+  if (!isDiskStalled(replica) || leadership?.stage !== "active") return stay(replica);
+  if (view?.leader !== setup.self.member) return stay(replica);
+  if (nowMs - leadership.requestedMs < setup.suspectAfterMs * 2) return stay(replica);
+
+  // The successor needs a quorum of promises, and this member cannot make one.
+  const writing = followersThatWrite(replica, leadership);
+  if (!isQuorumOfEach([leadership.roster, view.roster], writing)) return stay(replica);
+  const others = view.roster.members.map(({ id }) => id).filter((id) => !writing.has(id));
+  const successor = chooseSuccessor(replica, view, new Set(others))?.boot.member;
+  if (successor === undefined) return stay(replica);
+
+  return emit(
+    { ...replica, leadership: { ...leadership, requestedMs: nowMs } },
+    {
+      kind: "note",
+      severity: "error",
+      event: "disk-stalled",
+      detail: { successor, waitedMs: Math.round(replica.diskWaitMs) },
+    },
+    { kind: "hand-over", mandate: view.mandate, successor },
+  );
+}
+
+/** An ack waits for all earlier writes, so a recent one shows that the follower's disk works. */
+function followersThatWrite(replica: Replica, leadership: Leading): ReadonlySet<MemberId> {
+  const { setup, nowMs, refused } = replica;
+  const members = [...leadership.progress.values()]
+    .filter(({ ackedMs }) => nowMs - ackedMs < setup.suspectAfterMs)
+    .filter(({ boot }) => !refused.has(boot.bootKey))
+    .filter(({ boot, status }) => isCounted(replica, leadership, boot, status))
+    .map(({ boot }) => boot.member);
+  return new Set(members);
+}
