@@ -46,6 +46,7 @@ services:
       CALL_MS_MAX: "5000"
       SNAPSHOT_EVERY: "20000"
       COLD_START: "all"
+      ACCEPT_DATA_LOSS: ""
       MAX_CHAIN_LAG_MS: ""
       CHAIN_POLL_MS: "60000"
       DURABILITY: "fsync"

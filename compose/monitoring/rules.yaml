@@ -24,6 +24,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is in touch with no leader"
           description: /health and /status there say what it waits for.
+      - alert: DamagedDisksBlockStart
+        expr: max by (job) (dstack_cluster_blocking_damaged_disks) > 0
+        for: 30s
+        labels: { severity: critical }
+        annotations:
+          summary: "Disks that have lost data and keep the cluster from starting: {{ $value }}"
+          description: Bring back intact disks, or accept the loss with the ACCEPT_DATA_LOSS that /health names.
       - alert: LeaderChangesOften
         expr: max by (job) (increase(etcd_server_leader_changes_seen_total[15m])) >= 4
         for: 5m

@@ -63,6 +63,7 @@ export async function startNode(options: NodeOptions): Promise<Node> {
     count: metrics.count,
     observe: metrics.observe,
     durability: config.durability,
+    acceptedDamageIds: config.acceptedDamageIds,
   });
   const ending = new AbortController();
   const { signal } = ending;

@@ -13,8 +13,20 @@ tests:
           values: "79x19 81x40",
         }
       - { series: 'etcd_server_quota_backend_bytes{instance="node1"}', values: "100x60" }
+      - {
+          series: 'dstack_cluster_blocking_damaged_disks{job="dstack-cluster",instance="node1"}',
+          values: "0x19 2x20",
+        }
     alert_rule_test:
       - { eval_time: 45s, alertname: NodeDown, exp_alerts: [] }
+      - { eval_time: 4m, alertname: DamagedDisksBlockStart, exp_alerts: [] }
+      - eval_time: 7m
+        alertname: DamagedDisksBlockStart
+        exp_alerts:
+          - exp_labels: { severity: critical, job: dstack-cluster }
+            exp_annotations:
+              summary: "Disks that have lost data and keep the cluster from starting: 2"
+              description: Bring back intact disks, or accept the loss with the ACCEPT_DATA_LOSS that /health names.
       - eval_time: 2m
         alertname: NodeDown
         exp_alerts:

@@ -111,6 +111,8 @@ function apply(durable: Durable, write: Write): void {
       durable.snapshot = believable(write.snapshot);
       durable.entries = [];
       return;
+    case "clear-damage":
+      return;
     default:
       write satisfies never;
   }

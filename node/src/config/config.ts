@@ -149,6 +149,8 @@ export type Config = {
     readonly rpcUrls: readonly string[] | undefined;
   } | null;
   readonly coldStart: "all" | "majority";
+  /** Ids of disk damage whose loss an operator has accepted. Later damage has another id. */
+  readonly acceptedDamageIds: readonly string[];
   /** Maximum age of the chain's view for writes; null for no limit. */
   readonly maxChainLagMs: number | null;
   /** How often the contract is read while no change is expected. */
@@ -266,6 +268,10 @@ const schema = z.object({
   ).optional(),
   SNAPSHOT_EVERY: wholeNumber(100, 10_000_000).default(20_000),
   COLD_START: oneOf(["all", "majority"]).default("all"),
+  ACCEPT_DATA_LOSS: text(
+    "the ids that /health names, 16 hex digits each, separated by commas",
+    readDamageIds,
+  ).default([]),
   MAX_CHAIN_LAG_MS: wholeNumber(1_000, 86_400_000).optional(),
   CHAIN_POLL_MS: wholeNumber(50, 3_600_000).default(60_000),
   QUOTE_AGE_MS_MAX: wholeNumber(10_000, 86_400_000).default(600_000),
@@ -384,6 +390,7 @@ function configOf(variables: Variables): Config {
     removeAfterMs: variables.REMOVE_AFTER_MS ?? null,
     snapshotEvery: variables.SNAPSHOT_EVERY,
     coldStart: variables.COLD_START,
+    acceptedDamageIds: variables.ACCEPT_DATA_LOSS,
     maxChainLagMs: variables.MAX_CHAIN_LAG_MS ?? null,
     chainPollMs: variables.CHAIN_POLL_MS,
     quoteAgeMsMax: variables.QUOTE_AGE_MS_MAX,
@@ -408,6 +415,11 @@ function readTcbPolicy(value: string): TcbStatus[] | undefined {
   const found = value.split(",").map((one) => tcbStatuses.find((known) => known === one.trim()));
   const statuses = found.filter((status) => status !== undefined);
   return statuses.length === found.length ? statuses : undefined;
+}
+
+function readDamageIds(value: string): string[] | undefined {
+  const ids = value.split(",").map((id) => id.trim());
+  return ids.every((id) => /^[0-9a-f]{16}$/.test(id)) ? ids : undefined;
 }
 
 /** Also as Python spells them. */

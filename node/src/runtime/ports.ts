@@ -7,6 +7,7 @@ import type { Message } from "../consensus/message.ts";
 import type { ContractView } from "../consensus/state/contractView.ts";
 import type { Entry } from "../consensus/state/entry.ts";
 import type { Boot, BootKey, Hash, Mandate, MemberId, Term } from "../consensus/state/ids.ts";
+import type { DamageMark } from "../consensus/state/replica.ts";
 import type { Snapshot } from "../consensus/state/snapshot.ts";
 import type { CounterName, HistogramName, LabelsOf } from "./report/metrics.ts";
 
@@ -40,6 +41,8 @@ export type Recovered = {
   readonly snapshot: Snapshot | null;
   /** Hash-chained after the snapshot (or after the origin); empty when the log was lost. */
   readonly entries: readonly Entry[];
+  /** Set while the disk is marked as having lost data. The write `clear-damage` removes the mark. */
+  readonly damage?: DamageMark;
 };
 
 export type JournalHealth = { readonly ok: true } | { readonly ok: false; readonly reason: string };

@@ -22,6 +22,8 @@ type Slot = { readonly generation: number; readonly promised: Promised };
 
 export type PromiseFile = {
   readonly recovered: Promised | null;
+  /** A slot is damaged, so `recovered` may not be the last promise that was made. */
+  readonly isDamaged: boolean;
   /** Resolves once durable. After a rejection, call it again: the other slot is unchanged. */
   write(promised: Promised): Promise<void>;
   close(): Promise<void>;
@@ -52,6 +54,7 @@ export function openPromises(options: {
 
   return {
     recovered: newest?.slot.promised ?? null,
+    isDamaged: damagedAt.length > 0,
     async write(promised) {
       opened ??= await disk.open(path, "keep");
       const slot = { generation: (newest?.slot.generation ?? 0) + 1, promised };

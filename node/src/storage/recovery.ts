@@ -4,18 +4,22 @@
  *
  * After the last whole frame there may be a torn one: a write that was cut short when the process
  * ended or the power failed, and that was never acknowledged. It is removed. Anything else that
- * cannot be read is damage, which is moved aside and counted.
+ * cannot be read is damage, which is moved aside and counted, and marks the disk.
  */
 import { rmSync, truncateSync } from "node:fs";
 import { join } from "node:path";
 import { type Entry, readEntry } from "../consensus/state/entry.ts";
 import type { Digest, Hash } from "../consensus/state/ids.ts";
 import { origin, type Position } from "../consensus/state/log.ts";
+import type { DamageMark } from "../consensus/state/replica.ts";
 import type { Count, Log } from "../runtime/ports.ts";
 import { copyAside, moveAside } from "./aside.ts";
+import { markDamage, readDamageId } from "./damageMark.ts";
+import type { Disk } from "./disk.ts";
 import { orUnusable } from "./faults.ts";
 import { segmentHeaderBytes } from "./format.ts";
 import type { StoredEntry } from "./frame.ts";
+import type { PromiseFile } from "./promises.ts";
 import {
   type Cut,
   type Placed,
@@ -39,30 +43,66 @@ export type RecoveredLog = {
 };
 
 export type RecoveryOptions = {
+  /** Ids of damage whose loss an operator has accepted. */
+  readonly acceptedDamageIds?: readonly string[];
   readonly directory: string;
+  readonly disk: Disk;
   readonly digest: Digest;
   readonly log: Log;
   readonly count: Count;
 };
 
-/** @throws StorageError storage.versionUnknown, before anything is changed; storage.unusable */
-export function recoverLog(options: RecoveryOptions): RecoveredLog {
-  const { directory, digest } = options;
-  return orUnusable(directory, () => {
-    const found = sequencesIn(directory);
-    for (const sequence of found) readHeaderOf(directory, sequence);
-    const read = readSnapshot(directory);
-    if (read === "damaged") setSnapshotAside(options, found);
+/**
+ * Invariant: the disk is marked before any damaged data is moved, so a crash in between cannot hide the loss.
+ *
+ * @throws StorageError storage.versionUnknown, before anything is changed; storage.unusable
+ */
+export async function recoverLog(options: RecoveryOptions): Promise<RecoveredLog> {
+  const { directory, disk, digest } = options;
+  const read = orUnusable(directory, () => {
+    for (const sequence of sequencesIn(directory)) readHeaderOf(directory, sequence);
+    return readSnapshot(directory);
+  });
+  if (read === "damaged") {
+    await markDamage(disk, directory, "snapshot");
+    orUnusable(directory, () => setSnapshotAside(options, sequencesIn(directory)));
+  }
 
-    const stored = read === "damaged" ? null : read;
-    const firstSequence = stored?.firstSegment ?? 1;
+  const stored = read === "damaged" ? null : read;
+  const firstSequence = stored?.firstSegment ?? 1;
+  const { frames, entries, cut } = orUnusable(directory, () => {
     removeLeftovers(directory, firstSequence);
-    const sequences = sequencesIn(directory);
-    const scan = scanSegments(directory, sequences, firstSequence);
-    const { frames, entries, cut } = replay(scan, stored?.snapshot.at ?? origin, digest);
-    const isCopied = cut === null || setAside(cut, sequences, options);
+    const scan = scanSegments(directory, sequencesIn(directory), firstSequence);
+    return replay(scan, stored?.snapshot.at ?? origin, digest);
+  });
+  if (cut !== null && !cut.torn) {
+    await markDamage(disk, directory, `segment ${cut.sequence} at ${cut.at}`);
+  }
+  return orUnusable(directory, () => {
+    const isCopied = cut === null || setAside(cut, sequencesIn(directory), options);
     return { stored, entries, ...tidy(directory, { frames, firstSequence, isCopied }) };
   });
+}
+
+/**
+ * Returns the disk's mark, if it has one. Call this after `recoverLog`.
+ *
+ * A lost promise marks the disk if the log has entries of a later term than the promise that is left. A former leader
+ * could then replace these entries. A promise that was torn has no such entries, as they are written after it.
+ *
+ * @throws StorageError storage.unusable
+ */
+export async function recoverDamageMark(
+  { directory, disk, acceptedDamageIds = [] }: RecoveryOptions,
+  promises: Pick<PromiseFile, "recovered" | "isDamaged">,
+  { stored, entries }: RecoveredLog,
+): Promise<DamageMark | null> {
+  const last = entries.at(-1) ?? stored?.snapshot.at ?? origin;
+  if (promises.isDamaged && (promises.recovered?.term ?? 0) < last.term) {
+    await markDamage(disk, directory, "promises");
+  }
+  const id = readDamageId(directory);
+  return id === null ? null : { id, isAccepted: acceptedDamageIds.includes(id) };
 }
 
 /**

@@ -10,14 +10,8 @@ import {
   segmentHeaderBytes,
   sequenceOf,
 } from "./format.ts";
-import {
-  checkFrame,
-  type FrameFault,
-  isFrameBehind,
-  type Run,
-  readRuns,
-  type StoredEntry,
-} from "./frame.ts";
+import { checkFrame, type FrameFault, type Run, readRuns, type StoredEntry } from "./frame.ts";
+import { mayBeTorn } from "./tornWrite.ts";
 
 /** A frame and its position. */
 export type Placed = {
@@ -31,7 +25,7 @@ export type Placed = {
 export type Cut = {
   readonly sequence: number;
   readonly at: number;
-  /** Nothing readable follows, so this is a write that was cut short. */
+  /** This looks like a write that was cut short: see tornWrite.ts. */
   readonly torn: boolean;
   readonly fault: FrameFault;
 };
@@ -100,7 +94,7 @@ export function scanSegments(
     // segment would overflow the stack.
     for (const frame of found.frames) frames.push(frame);
     if (found.fault !== null) {
-      const torn = next === undefined && !isFrameBehind(bytes, found.end, header.marker);
+      const torn = next === undefined && mayBeTorn(bytes, found.end, header.marker);
       return cut(found.fault, found.end, torn);
     }
     if (end !== undefined && found.end < end) {

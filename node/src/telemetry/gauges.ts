@@ -1,6 +1,7 @@
 /** Metrics about the node's part in the cluster, and about its calls in progress. */
 
 import { alarmedIn } from "../commands/etcd/alarms.ts";
+import { findBlockingDisks } from "../consensus/leadership/damagedDisks.ts";
 import type { NodeState } from "../runtime/nodeState.ts";
 import { attestedCounts } from "../runtime/report/memberReport.ts";
 import { findDiskProblem, hasLeader, healthOf, statusOf } from "../runtime/report/report.ts";
@@ -29,6 +30,11 @@ export function watchNode(metrics: Metrics, nodeState: NodeState, calls: Calls):
   gauge("mandate", () => status().mandate);
   gauge("healthy", () => (healthOf(nodeState, now()).ok ? 1 : 0));
   gauge("disk_healthy", () => (findDiskProblem(nodeState) === null ? 1 : 0));
+  gauge("blocking_damaged_disks", () => {
+    const replica = nodeState.member?.runner.replica();
+    if (replica === undefined) return null;
+    return hasLeader(nodeState, now()) ? 0 : findBlockingDisks(replica).length;
+  });
   gauge("members", () => status().members);
   gauge("attested_members", () => attestedCounts(nodeState, now())?.attested ?? null);
   gauge("refused_members", () => attestedCounts(nodeState, now())?.refused ?? null);

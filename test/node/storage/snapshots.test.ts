@@ -29,7 +29,12 @@ test("a damaged snapshot means a lost log, and the promise stays", async () => {
   flipBit(join(directory, "snapshot"), 100);
 
   const lost = await openNoting(directory);
-  expect(lost.journal.recovered).toEqual({ promised: promised(7), snapshot: null, entries: [] });
+  expect(lost.journal.recovered).toEqual({
+    promised: promised(7),
+    snapshot: null,
+    entries: [],
+    damage: { id: expect.any(String), isAccepted: false },
+  });
   expect(lost.lines).toMatchObject([
     { level: "error", sentence: expect.stringContaining("the snapshot is damaged") },
   ]);

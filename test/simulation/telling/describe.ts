@@ -164,6 +164,8 @@ function describeWrite(write: Write, nameOf: NameOf): string {
     case "snapshot":
     case "install":
       return `${write.kind} at ${write.snapshot.at.index}`;
+    case "clear-damage":
+      return "that the disk is intact again";
     default:
       return write satisfies never;
   }

@@ -7,7 +7,7 @@ import type { Promised, Write } from "../../../node/src/consensus/effect.ts";
 import { type Entry, readEntry } from "../../../node/src/consensus/state/entry.ts";
 import type { Digest, Hash } from "../../../node/src/consensus/state/ids.ts";
 import { origin } from "../../../node/src/consensus/state/log.ts";
-import type { Remembered } from "../../../node/src/consensus/state/replica.ts";
+import type { DamageMark, Remembered } from "../../../node/src/consensus/state/replica.ts";
 import type { Snapshot } from "../../../node/src/consensus/state/snapshot.ts";
 import type { Random } from "../../../scripts/lib/random.ts";
 import { Violation } from "../oracle/violation.ts";
@@ -18,12 +18,13 @@ export type Disk = {
   /** Index before the first entry kept. */
   beforeIndex: number;
   entries: Entry[];
+  damage: DamageMark | null;
   /** A process on this disk was shown a made-up cluster of its own: see madeUp.ts. */
   madeUp: boolean;
 };
 
 export function blankDisk(): Disk {
-  const empty = { promised: null, snapshot: null, beforeIndex: 0 };
+  const empty = { promised: null, snapshot: null, beforeIndex: 0, damage: null };
   return { ...empty, entries: [], madeUp: false };
 }
 
@@ -49,6 +50,9 @@ export function applyWrite(disk: Disk, write: Write): void {
       disk.snapshot = write.snapshot;
       disk.entries = [];
       disk.beforeIndex = write.snapshot.at.index;
+      return;
+    case "clear-damage":
+      disk.damage = null;
       return;
     default:
       write satisfies never;
@@ -103,7 +107,7 @@ export function hashAt({ beforeIndex, entries, snapshot }: Disk, index: number):
 
 /** Reads the disk like the journal after a restart. */
 export function remember(disk: Disk, digest: Digest): Remembered {
-  const { promised, snapshot, beforeIndex } = disk;
+  const { promised, snapshot, beforeIndex, damage } = disk;
   let { hash } = snapshot?.at ?? origin;
   const entries: Entry[] = [];
   for (const stored of disk.entries.slice((snapshot?.at.index ?? 0) - beforeIndex)) {
@@ -117,5 +121,5 @@ export function remember(disk: Disk, digest: Digest): Remembered {
     hash = entry.hash;
     entries.push(entry);
   }
-  return { promised, snapshot, entries };
+  return { promised, snapshot, entries, ...(damage === null ? {} : { damage }) };
 }

@@ -2,10 +2,11 @@
 
 import { signatureTo } from "../checkpoints/checkpointSignatures.ts";
 import type { Answers } from "../input.ts";
-import type { Report, Status } from "../message.ts";
+import type { LogHistory, Report, Status } from "../message.ts";
 import { sendOne } from "../replication/replicate.ts";
 import { isFounded } from "../state/beginning.ts";
 import type { ContractView } from "../state/contractView.ts";
+import { greatestLog } from "../state/greatestLog.ts";
 import {
   type Boot,
   type BootKey,
@@ -21,6 +22,7 @@ import { dropProgress, freshProgress } from "../state/progress.ts";
 import {
   andThen,
   emit,
+  logHistoryOf,
   type Peer,
   type Replica,
   type Step,
@@ -134,6 +136,7 @@ function reportOf(replica: Replica): Report {
     beginning: membership.beginning,
     commitIndex,
     clusterVersionMax: setup.clusterVersionMax,
+    ...logHistoryOf(replica),
   };
 }
 
@@ -157,7 +160,7 @@ export function forgetSilentPeers(replica: Replica): Replica {
  */
 const freshPart = 1 / 2;
 
-export type Candidate = {
+export type Candidate = LogHistory & {
   readonly boot: Boot;
   readonly slot: number;
   /** It was heard from just now and it answers, so messages get through both ways. */
@@ -190,7 +193,7 @@ export function heardLately(
     if (rival === undefined || rival.heardAwakeMs < peer.heardAwakeMs)
       latest.set(peer.boot.member, peer);
   }
-  return roster.members.flatMap(({ id, slot }) => {
+  const heard = roster.members.flatMap(({ id, slot }) => {
     if (id === setup.self.member) {
       if (refused.has(setup.self.bootKey)) return [];
       return [candidateOf(replica, { slot, boot: setup.self, inTouch: true }, reportOf(replica))];
@@ -201,6 +204,16 @@ export function heardLately(
     const inTouch = peer.answers && awakeMs - heardAwakeMs <= setup.suspectAfterMs * freshPart;
     return [candidateOf(replica, { slot, boot, inTouch }, report)];
   });
+  return emptySuperseded(heard);
+}
+
+/** A log that is greater than the one to go on from is superseded (protocol.md, 10.12), and counts as empty. */
+function emptySuperseded(heard: readonly Candidate[]): readonly Candidate[] {
+  if (heard.length === 0) return heard;
+  const { last } = greatestLog(heard);
+  return heard.map((one) =>
+    isGreater(one.last, last) ? { ...one, last: origin, commitIndex: 0 } : one,
+  );
 }
 
 function candidateOf(
@@ -208,11 +221,16 @@ function candidateOf(
   who: Pick<Candidate, "boot" | "slot" | "inTouch">,
   report: Report,
 ): Candidate {
-  const { status, mandate: seen, last, beginning, commitIndex } = report;
+  const { status, mandate: seen, last, beginning, commitIndex, damageId, superseded } = report;
   const founded = isFounded(view, beginning);
-  const common = { ...who, mandate: seen, founded };
+  const common = {
+    ...who,
+    mandate: seen,
+    founded,
+    ...(damageId === undefined ? {} : { damageId }),
+  };
   return founded
-    ? { ...common, status, last, beginning, commitIndex }
+    ? { ...common, status, last, beginning, commitIndex, superseded: superseded ?? [] }
     : { ...common, status: "recovering", last: origin, beginning: noHash, commitIndex: 0 };
 }
 

@@ -13,7 +13,15 @@ import type {
 import { isFounded } from "../state/beginning.ts";
 import { type Boot, type Hash, type Mandate, type Term, term } from "../state/ids.ts";
 import { batchAfter, positionAt } from "../state/log.ts";
-import { andThen, emit, endLeadership, type Replica, type Step, stay } from "../state/replica.ts";
+import {
+  andThen,
+  emit,
+  endLeadership,
+  logHistoryOf,
+  type Replica,
+  type Step,
+  stay,
+} from "../state/replica.ts";
 import { memberOf } from "../state/roster.ts";
 
 /**
@@ -117,6 +125,7 @@ export function onPrepare(replica: Replica, from: Boot, { term: inTerm }: Prepar
       last: log.last,
       beginning: membership.beginning,
       commitIndex,
+      ...logHistoryOf(replica),
     },
   });
 }

@@ -193,8 +193,12 @@ function install(replica: Replica, { at, membership, tree, state }: Incoming): S
   const continues = positionAt(replica.log, at.index)?.hash === at.hash;
   const suffix = continues ? between(replica.log, at.index, replica.log.last.index) : [];
   const log: Log = append(logAfter(at), suffix);
-  const writes: Write[] = [{ kind: "install", snapshot }];
-  if (suffix.length > 0) writes.push({ kind: "entries", after: at.index, entries: suffix });
+  // An install drops the whole log from the disk, and a crash could come before the suffix is written again.
+  const writes: Write[] = [
+    suffix.length > 0
+      ? { kind: "snapshot", snapshot, keepAfter: at.index }
+      : { kind: "install", snapshot },
+  ];
   const installed = updateStatus({
     ...replica,
     log,

@@ -19,6 +19,14 @@ export function isAllOfEach(rosters: readonly Roster[], ayes: ReadonlySet<Member
   return rosters.every(({ members }) => members.every(({ id }) => ayes.has(id)));
 }
 
+/** True when every quorum of each roster has a member in `some`, because the other members are too few for one. */
+export function isInEveryQuorum(rosters: readonly Roster[], some: ReadonlySet<MemberId>): boolean {
+  return rosters.every(({ members }) => {
+    const others = members.filter(({ id }) => !some.has(id)).length;
+    return others < quorumSize(members.length);
+  });
+}
+
 /**
  * The greatest index that a quorum of each roster has reached.
  *

@@ -215,6 +215,10 @@ function written(disk: Remembered, write: Write): Remembered {
     }
     case "install":
       return { ...disk, snapshot: write.snapshot, entries: [] };
+    case "clear-damage": {
+      const { damage: _, ...intact } = disk;
+      return intact;
+    }
     default:
       return write satisfies never;
   }

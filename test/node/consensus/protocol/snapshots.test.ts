@@ -256,14 +256,9 @@ test("6.3 an installed snapshot keeps a suffix of the log that continues it", ()
   expect(replica.log).toMatchObject({ before: chunk.at, last: lastOf(entries) });
   expect(replica.commitIndex).toBe(2);
   const { snapshot } = replica;
+  // No write takes the suffix from the disk, so no crash can lose it.
   expect(ofKind(effects, "persist")).toEqual([
-    {
-      kind: "persist",
-      writes: [
-        { kind: "install", snapshot },
-        { kind: "entries", after: 2, entries: entries.slice(2) },
-      ],
-    },
+    { kind: "persist", writes: [{ kind: "snapshot", snapshot, keepAfter: 2 }] },
   ]);
 });
 

@@ -1,0 +1,43 @@
+/**
+ * Disks that have lost data (protocol.md, 3.10 and 10.11).
+ *
+ * An acknowledged entry is on the disks of some quorum. A cold start finds it if one member of that quorum brings an
+ * intact disk. Nobody knows which quorum it was, so every quorum needs such a member.
+ */
+import type { MemberId } from "../state/ids.ts";
+import { quorumSize } from "../state/quorum.ts";
+import { candidacyOf, emit, type Replica, type Step, stay } from "../state/replica.ts";
+import type { Roster } from "../state/roster.ts";
+import { heardLately } from "./peers.ts";
+
+export type DamagedDisk = { readonly member: MemberId; readonly damageId: string };
+
+/** The marked disks that keep a needed cold start from going on, according to the reports. Empty if none does. */
+export function findBlockingDisks(replica: Replica): readonly DamagedDisk[] {
+  const { view } = replica;
+  if (view === null) return [];
+  const rosters = [view.roster, ...(candidacyOf(replica)?.judged?.joint ?? [])];
+  const disks = rosters.flatMap((roster) => findBlockingDisksIn(replica, roster));
+  return [...new Map(disks.map((disk) => [disk.member, disk])).values()];
+}
+
+function findBlockingDisksIn(replica: Replica, roster: Roster): readonly DamagedDisk[] {
+  const { coldStart, suspectAfterMs } = replica.setup;
+  const answered = heardLately(replica, roster, suspectAfterMs * 2);
+  const damaged = answered.flatMap(({ boot, damageId }) =>
+    damageId === undefined ? [] : [{ member: boot.member, damageId }],
+  );
+  const quorum = quorumSize(roster.members.length);
+  // With `all`, the cold start waits for the silent members anyway, and their disks may be intact.
+  const givenUp = coldStart === "majority" ? roster.members.length - answered.length : 0;
+  return answered.length >= quorum && damaged.length + givenUp >= quorum ? damaged : [];
+}
+
+/** A normal boot holds everything that its member has lost, so its disk is intact once these writes are durable. */
+export function clearMarkIfRejoined(replica: Replica): Step {
+  if (replica.damage === null || replica.status !== "normal") return stay(replica);
+  return emit(
+    { ...replica, damage: null },
+    { kind: "persist", writes: [{ kind: "clear-damage" }] },
+  );
+}

@@ -1,0 +1,31 @@
+/**
+ * Chooses the log to go on from (protocol.md, 4.9 and 10.12).
+ *
+ * Normally that is the greatest by Raft's order. But a host that once was a quorum alone may have kept a process from
+ * that time, and can raise its term at will. Its log lacks the cold start that replaced it, and the other logs show that
+ * this cold start was committed. Only the logs are asked which beginning came first: a leader's view may be a lie.
+ */
+import type { Hash } from "./ids.ts";
+import { isGreater, type Position } from "./log.ts";
+
+export type LogSummary = {
+  readonly last: Position;
+  readonly beginning: Hash;
+  /** See `Membership`. */
+  readonly superseded?: readonly Hash[];
+};
+
+/** @param logs at least one. Of equal logs the first is chosen. */
+export function greatestLog<Log extends LogSummary>(logs: readonly Log[]): Log {
+  const greatest = logs.reduce((a, b) => (isGreater(b.last, a.last) ? b : a));
+  const later = new Set(
+    logs.filter((log) => supersedes(log, greatest)).map((log) => log.beginning),
+  );
+  // Only a log with such a later beginning can win. A third log may lack what both of the others have committed.
+  return later.size === 0 ? greatest : greatestLog(logs.filter((log) => later.has(log.beginning)));
+}
+
+/** True if `log` shows that a cold start was committed after the beginning of `other`. */
+export function supersedes(log: LogSummary, other: Pick<LogSummary, "beginning">): boolean {
+  return log.beginning !== other.beginning && log.superseded?.includes(other.beginning) === true;
+}

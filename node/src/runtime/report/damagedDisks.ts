@@ -1,0 +1,38 @@
+/** Reports a cold start that waits because disks have lost data, and what an operator can do about it. */
+import { findBlockingDisks } from "../../consensus/leadership/damagedDisks.ts";
+import type { Replica } from "../../consensus/state/replica.ts";
+import type { Calls } from "../calls/calls.ts";
+import { listNames, type MemberNames } from "../contract/memberNames.ts";
+import type { Log } from "../ports.ts";
+
+type Names = Pick<MemberNames, "ofWallet">;
+
+/** @returns what the cluster waits for; null if no damaged disk is in the way */
+export function describeDamagedDisks(replica: Replica, names: Names): string | null {
+  const disks = findBlockingDisks(replica);
+  if (disks.length === 0) return null;
+  const whose = listNames(disks.map(({ member }) => names.ofWallet(member)));
+  const ids = disks.map(({ damageId }) => damageId).join(",");
+  return (
+    `an operator: data was lost on the disk of ${whose}, so a cold start may lose acknowledged writes. ` +
+    "Bring back intact disks and any missing member. To accept the loss instead, restart the " +
+    `damaged members with ACCEPT_DATA_LOSS=${ids}`
+  );
+}
+
+/** Logs the wait when it begins, and when its remedy changes. */
+export function createDamagedDisksLog(
+  { log, names }: { readonly log: Log; readonly names: Names },
+  replica: () => Replica,
+): Pick<Calls, "sweep"> {
+  let logged: string | null = null;
+  return {
+    sweep(leader) {
+      const waitingFor = leader === null ? describeDamagedDisks(replica(), names) : null;
+      if (waitingFor !== null && waitingFor !== logged) {
+        log.error({ event: "cold-start-blocked" }, `the cluster waits for ${waitingFor}`);
+      }
+      logged = waitingFor;
+    },
+  };
+}

@@ -1,0 +1,33 @@
+/**
+ * Revisions add fields to the messages of one version, so that members can be upgraded one by one.
+ *
+ * A member closes a channel on any unknown field or version, even in a hello. But it reads JSON that ends in white
+ * space. So a hello's header ends in one space for each revision, and a peer is sent only the fields that it knows.
+ *
+ * Revision 1 of version 6 adds `damageId` and `superseded`.
+ */
+import type { Message } from "../consensus/message.ts";
+
+const newestRevision = 1;
+const space = 0x20;
+
+export const revisionSuffix = " ".repeat(newestRevision);
+
+/** @param hello a valid hello frame, without its length */
+export function readRevision(hello: Uint8Array): number {
+  const bytes = Buffer.from(hello.buffer, hello.byteOffset, hello.byteLength);
+  const header = bytes.subarray(2, 2 + bytes.readUInt16BE(0));
+  return header.length - 1 - header.findLastIndex((byte) => byte !== space);
+}
+
+/** The message without the fields that a peer of this revision would refuse. */
+export function forRevision(message: Message, revision: number): Message {
+  if (revision >= newestRevision) return message;
+  if (message.kind === "report" || message.kind === "promise") {
+    const { damageId: _, superseded: __, ...known } = message;
+    return known;
+  }
+  if (message.kind !== "snapshot-chunk") return message;
+  const { superseded: _, ...membership } = message.membership;
+  return { ...message, membership };
+}
