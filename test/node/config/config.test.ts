@@ -167,7 +167,11 @@ test.each([
   ["REMOVE_AFTER_MS", "9999", "a whole number from 10000 to 2592000000"],
   ["REMOVE_AFTER_MS", "2592000001", "a whole number from 10000 to 2592000000"],
   ["COLD_START", "some", "all or majority"],
-  ["ACCEPT_DATA_LOSS", "true", "the ids that /health names"],
+  [
+    "ACCEPT_DATA_LOSS",
+    "true",
+    "the ids that /health names, 16 hex digits each, separated by commas",
+  ],
   ["TLS", "on", "off or attested"],
   ["DURABILITY", "FSYNC", "fsync or none"],
   ["LOG_LEVEL", "loud", "debug or info or warn or error or silent"],

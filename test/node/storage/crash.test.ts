@@ -53,15 +53,14 @@ test("a crash at any byte, or any flipped bit, leaves what was durable at some t
       expectTrue(recovered, history, harm);
       const last = recovered.entries.at(-1) ?? recovered.snapshot?.at ?? origin;
       const more = entriesAfter(last, 4, "more");
+      await journal.write([{ kind: "promise", promised: promised(100) }]);
       await journal.write([{ kind: "entries", after: last.index, entries: more }]);
       await journal.close();
 
       const again = await openNoting(remains);
-      // Entries beside a damaged promise may mark the disk only now.
-      const { damage = again.journal.recovered.damage } = recovered;
       expect(again.journal.recovered).toEqual({
         ...recovered,
-        damage,
+        promised: promised(100),
         entries: [...recovered.entries, ...more],
       });
       const aboutLog = again.lines.filter(({ fields }) => fields.file !== `${remains}/promises`);

@@ -1,0 +1,108 @@
+/** Cold starts on disks that have lost data. */
+import { expect, test } from "vitest";
+import { findBlockingDisks } from "../../../../node/src/consensus/leadership/damagedDisks.ts";
+import type { Boot } from "../../../../node/src/consensus/state/ids.ts";
+import type { Remembered, Setup } from "../../../../node/src/consensus/state/replica.ts";
+import { a, a2, a3, b, b2, c, c2 } from "../boots.ts";
+import { coldAfter, nothing, propose, rosterOfBoots, viewOf } from "../support.ts";
+import { type Cluster, serving } from "./cluster.ts";
+import { govern, governUntilServing } from "./governed.ts";
+
+const view = viewOf(rosterOfBoots([a, b, c]), 1, a);
+const [idOfA, idOfB] = ["a".repeat(16), "b".repeat(16)];
+
+function damaged(disk: Remembered, id: string, isAccepted = false): Remembered {
+  return { ...disk, entries: disk.entries.slice(0, 1), damage: { id, isAccepted } };
+}
+
+/** A and B commit a write without C. Then the power fails. */
+function afterOutage(changes: Partial<Setup> = {}) {
+  const cluster = serving([a, b, c], changes);
+  cluster.cut(c);
+  cluster.take(a, propose(42));
+  cluster.pass(200);
+  const written = cluster.replica(a).log.last.hash;
+  const [ofA = nothing, ofB = nothing, ofC = nothing] = [a, b, c].map((one) => cluster.crash(one));
+  return { cluster, written, ofA, ofB, ofC };
+}
+
+const hashesAt = (cluster: Cluster, one: Boot) =>
+  cluster.replica(one).log.shared.map(({ hash }) => hash);
+const blockingIdsAt = (cluster: Cluster, one: Boot) =>
+  findBlockingDisks(cluster.replica(one)).map(({ damageId }) => damageId);
+
+test("10.11 no cold start is called while a quorum has damaged disks, and every member knows why", () => {
+  const { cluster, ofA, ofB, ofC } = afterOutage();
+  cluster.start(a2, damaged(ofA, idOfA));
+  cluster.start(b2, damaged(ofB, idOfB));
+  cluster.start(c2, ofC);
+
+  expect(govern(cluster, view, 30_000, () => [a2, b2, c2]).coldMandate).toBe(0);
+  for (const one of [a2, b2, c2]) expect(blockingIdsAt(cluster, one)).toEqual([idOfA, idOfB]);
+});
+
+test("10.11 a cold start that was called adopts no log while a quorum has damaged disks", () => {
+  const { cluster, ofA, ofB, ofC } = afterOutage();
+  cluster.show(coldAfter(view, [a2, b2, c2], 2));
+  cluster.start(a2, damaged(ofA, idOfA));
+  cluster.start(b2, damaged(ofB, idOfB));
+  cluster.start(c2, ofC);
+  cluster.pass(2_000);
+
+  expect(cluster.replica(a2).leadership).toMatchObject({
+    stage: "gathering",
+    promises: { size: 2 },
+  });
+});
+
+test("10.11 one damaged disk of three delays nothing and loses nothing", () => {
+  const { cluster, written, ofA, ofB, ofC } = afterOutage();
+  cluster.start(a2, damaged(ofA, idOfA));
+  cluster.start(b2, ofB);
+  cluster.start(c2, ofC);
+
+  expect(governUntilServing(cluster, view, [a2, b2, c2], 10_000)).toBeDefined();
+  cluster.pass(200);
+  expect(hashesAt(cluster, a2)).toContain(written);
+  expect(cluster.crash(a2).damage).toBeUndefined();
+});
+
+test("10.11 with COLD_START=majority, a damaged disk and a silent member wait for that member", () => {
+  const { cluster, written, ofA, ofB, ofC } = afterOutage({ coldStart: "majority" });
+  cluster.start(a2, damaged(ofA, idOfA));
+  cluster.start(c2, ofC);
+  const later = govern(cluster, view, 30_000, () => [a2, c2]);
+  expect(later.coldMandate).toBe(0);
+  expect(blockingIdsAt(cluster, c2)).toEqual([idOfA]);
+
+  cluster.start(b2, ofB);
+  expect(governUntilServing(cluster, later, [a2, b2, c2])).toBeDefined();
+  cluster.pass(200);
+  expect(hashesAt(cluster, c2)).toContain(written);
+});
+
+test("10.11 a cluster of one waits until an operator accepts the loss", () => {
+  const cluster = serving([a]);
+  const alone = viewOf(rosterOfBoots([a]), 1, a);
+  cluster.start(a2, damaged(cluster.crash(a), idOfA));
+  expect(governUntilServing(cluster, alone, [a2], 30_000)).toBeUndefined();
+
+  cluster.start(a3, damaged(cluster.crash(a2), idOfA, true));
+  expect(governUntilServing(cluster, alone, [a3])).toBe(a3);
+  expect(cluster.crash(a3).damage).toBeUndefined();
+});
+
+test("3.10 a member with a damaged disk rejoins by itself, and keeps its mark until then", () => {
+  const cluster = serving([a, b, c]);
+  cluster.cut(c);
+  cluster.start(b2, damaged(cluster.crash(b), idOfB));
+  cluster.pass(500);
+  // It holds its rejoin, but that is not committed without C.
+  expect(cluster.replica(b2).log.last).toEqual(cluster.replica(a).log.last);
+  expect(cluster.replica(b2).damage).not.toBeNull();
+
+  cluster.mend(c);
+  cluster.pass(500);
+  expect(cluster.replica(b2).status).toBe("normal");
+  expect(cluster.crash(b2).damage).toBeUndefined();
+});

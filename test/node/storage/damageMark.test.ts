@@ -1,0 +1,127 @@
+import { readFileSync, rmSync, statSync, truncateSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import type { Write } from "../../../node/src/consensus/effect.ts";
+import { type Disk, realDisk } from "../../../node/src/storage/disk.ts";
+import type { JournalOptions } from "../../../node/src/storage/journal.ts";
+import { temporaryFolder } from "../../support/folders.ts";
+import {
+  appending,
+  damagedIn,
+  firstEntries,
+  flipBit,
+  openNoting,
+  promised,
+  snapshotAt,
+} from "./sample.ts";
+
+const entries = firstEntries(12);
+const segment = (directory: string, sequence: number) =>
+  join(directory, `0000000${sequence}.segment`);
+
+/** Opens the journal, writes, and closes it. @returns the mark that it had when it was opened */
+async function restart(
+  directory: string,
+  writes: readonly Write[] = [],
+  options: Partial<JournalOptions> = {},
+) {
+  const { journal } = await openNoting(directory, options);
+  for (const write of writes) await journal.write([write]);
+  await journal.close();
+  return journal.recovered.damage;
+}
+
+const logWrites: readonly Write[] = [
+  { kind: "promise", promised: promised(2) },
+  { kind: "promise", promised: promised(3) },
+  ...entries.map((entry) => appending([entry])),
+  { kind: "snapshot", snapshot: snapshotAt(entries[3] ?? expect.fail()), keepAfter: 4 },
+];
+
+/** Two promises, a snapshot at index 4, and segments 2 to 4 with three frames each. */
+async function intactDirectory(): Promise<string> {
+  const directory = temporaryFolder();
+  await restart(directory, logWrites);
+  return directory;
+}
+
+const losses: Record<string, (directory: string) => void> = {
+  "a flipped bit in a segment": (directory) => flipBit(segment(directory, 3), 100),
+  "a flipped bit in a segment's header": (directory) => flipBit(segment(directory, 4), 20),
+  "a flipped bit in the last frame": (directory) => flipBit(segment(directory, 4), 300),
+  "garbage in each of the last two frames": (directory) => {
+    const bytes = readFileSync(segment(directory, 4));
+    writeFileSync(segment(directory, 4), bytes.fill(255, 180, 190).fill(255, 280, 290));
+  },
+  "a flipped bit in the snapshot": (directory) => flipBit(join(directory, "snapshot"), 100),
+  "a flipped bit in the last promise": (directory) => flipBit(join(directory, "promises"), 4_130),
+  "a missing first segment": (directory) => rmSync(segment(directory, 2)),
+  "a missing segment in the middle": (directory) => rmSync(segment(directory, 3)),
+  "a missing snapshot": (directory) => rmSync(join(directory, "snapshot")),
+};
+
+test.for(Object.entries(losses))(
+  "3.10 %s marks the disk, through restarts, until the mark is cleared",
+  async ([, inflict]) => {
+    const directory = await intactDirectory();
+    inflict(directory);
+
+    const mark = await restart(directory);
+    expect(mark).toEqual({ id: expect.stringMatching(/^[0-9a-f]{16}$/), isAccepted: false });
+    expect(await restart(directory, [{ kind: "promise", promised: promised(4) }])).toEqual(mark);
+    expect(await restart(directory, [{ kind: "clear-damage" }])).toEqual(mark);
+    expect(await restart(directory)).toBeUndefined();
+  },
+);
+
+const harmless: Record<string, (directory: string) => void> = {
+  "a last frame that is cut short": (directory) =>
+    truncateSync(segment(directory, 4), statSync(segment(directory, 4)).size - 5),
+  "a damaged promise that a later one has replaced": (directory) =>
+    flipBit(join(directory, "promises"), 34),
+};
+
+test.for(Object.entries(harmless))("%s does not mark the disk", async ([, inflict]) => {
+  const directory = await intactDirectory();
+  inflict(directory);
+  expect(await restart(directory)).toBeUndefined();
+});
+
+test.for(["a flipped bit in a segment", "a flipped bit in the snapshot"])(
+  "after %s, recovery changes nothing before the mark is durable",
+  async (loss) => {
+    const directory = await intactDirectory();
+    losses[loss]?.(directory);
+    const full = Object.assign(new Error("no space left"), { code: "ENOSPC", syscall: "open" });
+    const disk: Disk = { ...realDisk("none"), open: () => Promise.reject(full) };
+
+    await expect(restart(directory, [], { disk })).rejects.toMatchObject({
+      fault: { code: "storage.unusable" },
+    });
+    expect(damagedIn(directory)).toEqual([]);
+    expect(await restart(directory)).toBeDefined();
+  },
+);
+
+test("an accepted id does not accept further damage", async () => {
+  const directory = await intactDirectory();
+  flipBit(segment(directory, 4), 100);
+  const { id } = (await restart(directory)) ?? expect.fail();
+  const accepting = { acceptedDamageIds: [id] };
+  expect(await restart(directory, [], accepting)).toEqual({ id, isAccepted: true });
+  expect(await restart(directory)).toEqual({ id, isAccepted: false });
+
+  flipBit(segment(directory, 3), 100);
+  expect(await restart(directory, [], accepting)).toMatchObject({ isAccepted: false });
+});
+
+test("an accepted id does not accept the same damage after a rejoin", async () => {
+  const directory = await intactDirectory();
+  flipBit(join(directory, "snapshot"), 100);
+  const { id } =
+    (await restart(directory, [...logWrites, { kind: "clear-damage" }])) ?? expect.fail();
+
+  flipBit(join(directory, "snapshot"), 100);
+  const mark = await restart(directory, [], { acceptedDamageIds: [id] });
+  expect(mark).toMatchObject({ isAccepted: false });
+});
