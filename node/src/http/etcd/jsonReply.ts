@@ -31,6 +31,8 @@ const takeMs = 30_000;
 
 /** @returns once the client takes more, or is gone */
 async function untilDrained(response: ServerResponse): Promise<void> {
+  // It may have emitted `close` already.
+  if (response.destroyed) return;
   const { promise, resolve } = Promise.withResolvers<void>();
   const late = setTimeout(() => response.destroy(slowReaderError), takeMs);
   response.once("drain", resolve).once("close", resolve);

@@ -1,0 +1,21 @@
+import { IncomingMessage, ServerResponse } from "node:http";
+import { Socket } from "node:net";
+import { expect, test, vi } from "vitest";
+import { message, text } from "../../../../node/src/commands/etcd/message.ts";
+import { answerInPieces, takerOf } from "../../../../node/src/http/etcd/jsonReply.ts";
+import { patienceMs } from "../../../support/patience.ts";
+
+test(
+  "a long answer does not wait for a client that left between two of its pieces",
+  async () => {
+    const response = new ServerResponse(new IncomingMessage(new Socket()));
+    const write = vi.spyOn(response, "write").mockImplementation(() => {
+      response.destroy().emit("close");
+      return false;
+    });
+    const receiver = { response, taker: takerOf(response) };
+    await answerInPieces(receiver, message({ value: text(1) }), { value: "x".repeat(3_000_000) });
+    expect(write).toHaveBeenCalledOnce();
+  },
+  patienceMs,
+);
