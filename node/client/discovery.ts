@@ -24,6 +24,8 @@ export function createDiscovery(
       if (!response.ok || !Array.isArray(rows)) throw new Error(`${member} names no members`);
       // Pending members do not serve clients yet.
       const serving = (rows as Row[]).filter(({ role }) => role !== "pending");
+      // A member that has just started knows nobody yet. The others must not be forgotten for that.
+      if (serving.length === 0) throw new Error(`${member} names no members`);
       members.learn(serving.map(({ endpoint }) => endpoint));
     } catch {
       // Try again with the next call.

@@ -29,7 +29,7 @@ export type TrueKeys = {
   for(relay: string, signal: AbortSignal): Promise<KeyStatement>;
   /** The key is no longer in use. If `relay` reported it, that relay is asked again. */
   forget(key: KeyStatement, relay: string): void;
-  /** The key's member cannot be reached through any relay. */
+  /** The key's member does not serve, through any relay. For a while it is chosen only if there is no other. */
   avoid(key: KeyStatement): void;
 };
 
@@ -43,11 +43,15 @@ const knownMs = 1_800_000;
 const learnMs = 15_000;
 /** Members wait up to 3 s for each other's keys. */
 const askMs = 4_000;
+const avoidedMs = 60_000;
 
 export function createTrueKeys(asking: Asking, nowMs: () => number): TrueKeys {
   const knownAt = new Map<string, Known>();
   /** Checking keys takes a second, so calls that start together share it. */
   const learningAt = new Map<string, Promise<Known>>();
+  /** Until when each member is avoided, by its wallet. */
+  const avoided = new Map<string, number>();
+  const isWelcome = ({ member }: KeyStatement): boolean => nowMs() >= (avoided.get(member) ?? 0);
 
   async function learn(relay: string): Promise<Known> {
     const limit = limited(learnMs, undefined);
@@ -71,21 +75,20 @@ export function createTrueKeys(asking: Asking, nowMs: () => number): TrueKeys {
   return {
     async for(relay, signal) {
       const known = knownAt.get(relay);
-      const isGood = known !== undefined && known.keys.length > 0 && nowMs() < known.untilMs;
+      const isGood = known !== undefined && nowMs() < known.untilMs && known.keys.some(isWelcome);
       const { keys } = isGood
         ? known
         : await heeding(signal, () => learned(relay)).catch(nothingSent);
-      const key = keys[Math.floor(Math.random() * keys.length)];
+      const choice = keys.some(isWelcome) ? keys.filter(isWelcome) : keys;
+      const key = choice[Math.floor(Math.random() * choice.length)];
       if (key !== undefined) return key;
       return nothingSent("it knows no other member that could answer");
     },
     forget(key, relay) {
       if (knownAt.get(relay)?.keys.includes(key)) knownAt.delete(relay);
     },
-    avoid({ member: away }) {
-      for (const [relay, { untilMs, keys }] of knownAt) {
-        knownAt.set(relay, { untilMs, keys: keys.filter(({ member }) => member !== away) });
-      }
+    avoid({ member }) {
+      avoided.set(member, nowMs() + avoidedMs);
     },
   };
 }

@@ -1,6 +1,6 @@
 /**
  * Chooses which member to call: the given ones, and those that they report. The member that answered last comes first,
- * and one that failed is not called for a while.
+ * and one that failed comes last and is not called for a while.
  */
 export type Members = {
   /** @returns the best member to call, and in how many ms that is allowed */
@@ -63,6 +63,8 @@ export function createMembers(
       const failures = (rests.get(url)?.failures ?? 0) + 1;
       const ownMs = Math.min(restMsMax, restMsMin * 2 ** (failures - 1));
       rests.set(url, { untilMs: nowMs() + (restMs ?? ownMs), failures });
+      // Its rest may be over before the next try ends. Two silent members would then take turns for ever.
+      if (all.includes(url)) all = [...all.filter((one) => one !== url), url];
     },
     leads(url) {
       if (usable(url)) prefer(baseOf(url));

@@ -84,6 +84,41 @@ test("a member that says nothing for 6 s is given up", async () => {
   expect(performance.now() - began).toBe(6_000);
 });
 
+test("two silent members do not keep a call from the third", async () => {
+  const cluster = membersAnswering({ [a]: [silent], [b]: [silent], [c]: [counted] });
+  const call = counterOf(cluster, { members: [a, b, c] }).call("GET /counter");
+  expect(await outcomeOf(call)).toEqual({ value: 1 });
+  expect(cluster.order()).toEqual([a, b, c]);
+});
+
+test("after a call that timed out at a silent member, the next call goes to another", async () => {
+  const cluster = membersAnswering({ [a]: [silent], [b]: [counted] });
+  const client = counterOf(cluster, { members: [a, b], timeoutMs: 3_000 });
+  await expect(outcomeOf(client.call("GET /counter"))).rejects.toThrow(UnansweredError);
+  expect(await outcomeOf(client.call("GET /counter"))).toEqual({ value: 1 });
+});
+
+test("a member that has just started and lists nobody does not make the client forget the others", async () => {
+  const starting = () => problem(503, "node.starting");
+  const cluster = membersAnswering({ [a]: [counted, starting], [b]: [counted] });
+  let hasRestarted = false;
+  const fetch: typeof cluster.fetch = async (url, init) =>
+    hasRestarted && url === `${a}/members` ? json([]) : cluster.fetch(url, init);
+  const client = counterOf(cluster, { fetch });
+  await outcomeOf(client.call("GET /counter"));
+  hasRestarted = true;
+  // The list has to arrive before the refusal does.
+  cluster.fetch = delayed(cluster.fetch);
+  expect(await outcomeOf(client.call("GET /counter"))).toEqual({ value: 1 });
+});
+
+function delayed(fetch: Scripted["fetch"]): Scripted["fetch"] {
+  return async (...request) => {
+    await new Promise((resolve) => setTimeout(resolve, 10));
+    return fetch(...request);
+  };
+}
+
 test("a member is left alone for as long as it says, and others are asked meanwhile", async () => {
   const busy = () => problem(503, "leader.unknown", {}, { "retry-after": "3" });
   const cluster = membersAnswering({ [a]: [busy, counted], [b]: [busy, busy] });

@@ -267,6 +267,41 @@ test("whom one relay cannot reach is asked by way of no other", async () => {
   expect(asked.slice(before)).toHaveLength(4);
 });
 
+test("a member that answers that it cannot serve is avoided through every relay", async () => {
+  const members = startMembers();
+  const last = members.at(-1) ?? expect.fail();
+  const unavailable = vi
+    .spyOn(last.app, "fetch")
+    .mockImplementation(() => problem(503, "leader.none"));
+  // Chooses the first relay, and always the last key.
+  vi.spyOn(Math, "random").mockReturnValueOnce(0).mockReturnValue(0.99);
+  onTestFinished(() => void vi.restoreAllMocks());
+  const options = { oblivious: { check: () => undefined } };
+  const client = clientOf(networkOf(members), options).service<typeof counter>();
+  for (let nth = 0; nth < 3; nth += 1) await client.call("GET /counter");
+  expect(unavailable).toHaveBeenCalledOnce();
+});
+
+test("a member that never answers is avoided through every relay", async () => {
+  const network = networkOf();
+  const silent = network.members.at(-1) ?? expect.fail();
+  vi.spyOn(Math, "random").mockReturnValueOnce(0).mockReturnValue(0.99);
+  onTestFinished(() => void vi.restoreAllMocks());
+  const impatient = new AbortController();
+  let waits = 0;
+  const fetch: typeof network.fetch = async (url, init) => {
+    if (!String(url).endsWith(`/relay/${silent.wallet}`)) return network.fetch(url, init);
+    waits += 1;
+    impatient.abort();
+    throw impatient.signal.reason;
+  };
+  const options = { fetch, oblivious: { check: () => undefined } };
+  const client = clientOf(network, options).service<typeof counter>();
+  await expect(client.call("GET /counter", { signal: impatient.signal })).rejects.toThrow();
+  await client.call("GET /counter");
+  expect(waits).toBe(1);
+});
+
 test("calls that begin together have each key checked once", async () => {
   const check = vi.fn();
   const client = clientOf(networkOf(), { oblivious: { check } }).service<typeof counter>();

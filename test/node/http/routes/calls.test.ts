@@ -1,5 +1,5 @@
 /** What the server provides to every service, shown by one with parameters in its paths. */
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { tableSteps } from "../../../../node/src/framework/query.ts";
 import { service, table, value, z } from "../../../../node/src/framework/service.ts";
 import { createApp } from "../../../../node/src/http/app.ts";
@@ -223,6 +223,18 @@ test("a stream is denied to whom its table is, and none begins for a HEAD", asyn
   expect(await denied.json()).toMatchObject({ status: 401, code: "request.unauthorized" });
   const told = await createApp(fixture()).request("/flags", { method: "HEAD", headers });
   expect(told.headers.get("content-type")).toBe("application/json");
+});
+
+test("a stream ends instead of sending a heartbeat once its member is unhealthy", async () => {
+  const timeout = vi.spyOn(AbortSignal, "timeout").mockImplementation(() => AbortSignal.abort());
+  onTestFinished(() => timeout.mockRestore());
+  const health = vi.fn<Service["health"]>();
+  health.mockReturnValueOnce({ ok: true }).mockReturnValue({ ok: false, reason: "cut off" });
+  const app = createApp(fixture({ health }));
+  const { body } = await app.request("/flags", { headers: { accept: "text/event-stream" } });
+  const pieces: string[] = [];
+  for await (const piece of body ?? []) if (pieces.push(Buffer.from(piece).toString()) > 2) break;
+  expect(pieces).toEqual([expect.stringMatching(/^event: state/), ": alive\n\n"]);
 });
 
 test("a query that throws has failed for good, also for programs that ask again", async () => {
