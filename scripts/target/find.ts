@@ -9,6 +9,7 @@ import type { Endpoint } from "../../node/src/chain/endpoints/rpc.ts";
 import { defaultDataDir } from "../lib/arguments.ts";
 import { UsageError } from "../lib/command.ts";
 import { ChangeError } from "../lib/failure.ts";
+import { orderByHealth } from "../lib/health.ts";
 import { patientEndpoint } from "../lib/patientEndpoint.ts";
 import { complain } from "../lib/terminal.ts";
 import { belongsTo, type ComposeCluster, type LocalCluster } from "./cluster.ts";
@@ -87,11 +88,11 @@ export async function findComposeProjects(
   return (await import("./compose.ts")).listComposeProjects();
 }
 
-/** The members that `--cluster` or `--url` names, or else the local cluster's. */
+/** The members that `--cluster` or `--url` names, or else the local cluster's. A healthy one comes first. */
 export async function findMembers(
   options: ClusterChoice & MemberOptions,
 ): Promise<readonly string[]> {
-  return namedMembers(options) ?? (await findLocalCluster(options)).members;
+  return orderByHealth(namedMembers(options) ?? (await findLocalCluster(options)).members);
 }
 
 /** The chain that `--rpc` names, or else the local cluster's. */

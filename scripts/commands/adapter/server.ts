@@ -4,6 +4,7 @@
  * Safety assumes: whoever reaches the loopback of this machine may use the key, except for web pages.
  */
 import { randomUUID } from "node:crypto";
+import { once } from "node:events";
 import type { IncomingMessage, Server } from "node:http";
 import type { Duplex } from "node:stream";
 import { createAdaptorServer } from "@hono/node-server";
@@ -17,6 +18,7 @@ import { answerProblem, RequestError } from "../../../node/src/http/message/prob
 import { inBothCases } from "../../../node/src/http/routes/snakeCaseAnswers.ts";
 import { finish } from "../../../node/src/store/steps.ts";
 import { UsageError } from "../../lib/command.ts";
+import { createFailover, type Failover, MemberError } from "../../lib/failover.ts";
 import { reasonOf } from "../../lib/failure.ts";
 import { earlierAnswer, isEarlierPath } from "./answers.ts";
 import type { Program } from "./cli.ts";
@@ -36,11 +38,14 @@ export type ServerOptions = Program & {
   readonly ending: AbortSignal;
 };
 
+type Parts = ServerOptions & { readonly failover: Failover };
+
 const bodyBytesMax = 65_536;
 const answerMsMax = 10_000;
 const unsentBytesMax = 1_048_576;
 
-export function createServer(options: ServerOptions): Server {
+export function createServer(settings: ServerOptions): Server {
+  const options: Parts = { ...settings, failover: createFailover(settings.members) };
   const app = new Hono({ strict: false });
   app.use((context, next) => {
     const refusal = refusalOf(options, (name) => context.req.header(name));
@@ -135,7 +140,7 @@ function problemOf(error: Error): Response {
 }
 
 /** The client's worker runs one program, whatever a job names. So it sees only the jobs of that program. */
-async function available(options: ServerOptions, context: Context): Promise<Response> {
+async function available(options: Parts, context: Context): Promise<Response> {
   const worker = context.req.query("worker_address") ?? context.req.query("worker");
   if (worker?.toLowerCase() === options.address) await options.onPoll();
   const program = options.image ?? options.module;
@@ -161,7 +166,7 @@ type Instead = {
 };
 
 async function passOn(
-  { members, token }: ServerOptions,
+  { failover, token }: Parts,
   { req }: Context,
   instead: Instead = {},
 ): Promise<Response> {
@@ -178,69 +183,100 @@ async function passOn(
   };
   const asked =
     req.method === "POST" ? { method: "POST", body: await readBody(req.raw, bodyBytesMax) } : {};
-  const failures: string[] = [];
-  for (const [at, member] of members.entries()) {
+  /** What a member that cannot serve has said. The client gets it if no other one serves. */
+  const unavailable: Response[] = [];
+
+  async function askMember(member: string, unhealthy: AbortSignal): Promise<Response> {
     // Only the wait for the headers is limited: a stream or a file may take longer.
     const late = new AbortController();
     const timer = setTimeout(() => late.abort(new Error("no answer in time")), answerMsMax);
-    const url = new URL(member).origin + path + search;
-    const response = await fetch(url, { ...asked, headers, redirect: "error", signal: late.signal })
-      .catch((error: unknown) => void failures.push(`${member}: ${reasonOf(error)}`))
-      .finally(() => clearTimeout(timer));
-    if (response === undefined) continue;
-    const { status, ok } = response;
-    // A member that is cut off says so, while the others serve.
-    if (status === 503 && at < members.length - 1) {
-      failures.push(`${member}: status 503`);
-      await response.body?.cancel();
-      continue;
+    const signal = AbortSignal.any([late.signal, unhealthy]);
+    try {
+      const url = new URL(member).origin + path + search;
+      const response = await fetch(url, { ...asked, headers, redirect: "error", signal });
+      if (response.status !== 503) return whileHealthy(response, member, failover);
+      unavailable.push(new Response(await response.bytes(), response));
+      throw new Error("status 503");
+    } catch (cause) {
+      throw new MemberError(`${member}: ${reasonOf(cause)}`, { cause, isTemporary: false });
+    } finally {
+      clearTimeout(timer);
     }
-    const type = response.headers.get("content-type") ?? "application/octet-stream";
-    if (!type.includes("json") || !isEarlierPath(req.path)) {
-      return new Response(response.body, { status, headers: { "content-type": type } });
-    }
-    const own: unknown = await response.json();
-    const wanted = isWanted && Array.isArray(own) ? own.filter(isWanted) : own;
-    return Response.json(ok ? earlierAnswer(req.path, wanted) : own, { status });
   }
-  throw new Error(`no member answers: ${failures.join("; ")}`);
+
+  const response = await failover.send(askMember).catch((cause: unknown) => {
+    const last = unavailable.at(-1);
+    if (last !== undefined) return last;
+    throw new Error(`no member answers: ${reasonOf(cause)}`, { cause });
+  });
+  const { status, ok } = response;
+  const type = response.headers.get("content-type") ?? "application/octet-stream";
+  if (!type.includes("json") || !isEarlierPath(req.path)) {
+    return new Response(response.body, { status, headers: { "content-type": type } });
+  }
+  const own: unknown = await response.json();
+  const wanted = isWanted && Array.isArray(own) ? own.filter(isWanted) : own;
+  return Response.json(ok ? earlierAnswer(req.path, wanted) : own, { status });
 }
 
-let turn = 0;
+/** Breaks a stream of events off when its member becomes unhealthy, so that the client reconnects. */
+function whileHealthy(response: Response, member: string, failover: Failover): Response {
+  const isStream = response.headers.get("content-type")?.startsWith("text/event-stream");
+  if (response.body === null || isStream !== true) return response;
+  const { signal, stop } = failover.watch(member);
+  const { readable, writable } = new TransformStream();
+  void response.body.pipeTo(writable, { signal }).then(stop, stop);
+  return new Response(readable, response);
+}
 
-/** Passes a member's WebSocket on. A client that connects again gets the next member. */
+/** Passes a member's WebSocket on, until that member becomes unhealthy. */
 function relay(
-  options: ServerOptions,
+  options: Parts,
   sockets: WebSocketServer,
   request: IncomingMessage,
   socket: Duplex,
   head: Buffer,
 ): void {
-  const { members, token } = options;
+  const { failover, token } = options;
   const { url = "" } = request;
   const end = (status: string) => socket.end(`HTTP/1.1 ${status}\r\nconnection: close\r\n\r\n`);
   socket.on("error", () => socket.destroy());
   const refusal = refusalOf(options, (name) => request.headers[name]?.toString());
   if (refusal !== null || !/^\/[^#]*$/.test(url)) return void end("403 Forbidden");
-  turn += 1;
-  const { origin } = new URL(members[turn % members.length] ?? "");
   const headers = token === undefined ? {} : { authorization: token };
-  const member = new WebSocket(origin + url, { headers, handshakeTimeout: answerMsMax });
-  socket.once("close", () => member.terminate());
-  const fail = () => end("502 Bad Gateway");
-  member.on("error", fail).once("open", () => {
-    member.off("error", fail).on("error", () => socket.destroy());
-    sockets.handleUpgrade(request, socket, head, (client) => {
-      client.on("error", () => client.terminate());
-      member.once("close", () => client.close());
-      member.on("message", (data) => {
-        try {
-          client.send(JSON.stringify(inBothCases(JSON.parse(String(data)))));
-          if (client.bufferedAmount > unsentBytesMax) client.terminate();
-        } catch {
-          client.terminate();
-        }
-      });
+  const gone = new AbortController();
+  socket.once("close", () => gone.abort());
+
+  async function join(member: string, signal: AbortSignal): Promise<void> {
+    const place = new URL(member).origin + url;
+    const source = new WebSocket(place, { headers, handshakeTimeout: answerMsMax });
+    source.on("error", () => source.terminate());
+    // Its first message may come together with the handshake, so this cannot wait for the promise.
+    source.once("open", () => {
+      const health = failover.watch(member);
+      health.signal.addEventListener("abort", () => source.terminate());
+      source.once("close", health.stop);
+      socket.once("close", () => source.terminate());
+      sockets.handleUpgrade(request, socket, head, (client) => passMessages(source, client));
     });
+    await once(source, "open", { signal }).catch((cause: unknown) => {
+      source.terminate();
+      throw new MemberError(`${member}: ${reasonOf(cause)}`, { cause, isTemporary: false });
+    });
+  }
+
+  failover.send(join, { signal: gone.signal }).catch(() => end("502 Bad Gateway"));
+}
+
+function passMessages(source: WebSocket, client: WebSocket): void {
+  client.on("error", () => client.terminate());
+  source.once("close", () => client.close());
+  source.on("message", (data) => {
+    try {
+      client.send(JSON.stringify(inBothCases(JSON.parse(String(data)))));
+      if (client.bufferedAmount > unsentBytesMax) client.terminate();
+    } catch {
+      client.terminate();
+    }
   });
 }

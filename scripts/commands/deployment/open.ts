@@ -4,6 +4,7 @@ import { createClient } from "../../../node/client/index.ts";
 import type { deployments } from "../../../node/src/services/deployments/index.ts";
 import type { Env } from "../../../node/src/services/sealedEnv.ts";
 import { UsageError } from "../../lib/command.ts";
+import { createFailover } from "../../lib/failover.ts";
 import { patientEndpoint } from "../../lib/patientEndpoint.ts";
 import { findComposeCluster, findLocalCluster, findMembers } from "../../target/find.ts";
 import { type MemberOptions, namedMembers } from "../../target/options.ts";
@@ -31,9 +32,10 @@ export async function openCluster(where: Where) {
     fetch: (...args) => fetch(...args).catch(explainOwnCertificate),
     ...(token !== undefined && { token }),
   }).service<typeof deployments>();
+  const failover = createFailover(members);
   /** Answers of the members themselves, for which the client has no types. */
   async function text(path: string): Promise<string> {
-    const bytes = await exchange({ members, token }, "GET", path, {});
+    const bytes = await exchange({ failover, token }, "GET", path, {});
     return Buffer.from(bytes).toString("utf8");
   }
 

@@ -1,4 +1,4 @@
-/** Sends requests to a node, or to any etcd, over its JSON API. */
+/** Sends requests to the members of a cluster, or of any etcd, over its JSON API. */
 
 import { hash } from "node:crypto";
 import { Agent, request } from "node:http";
@@ -6,16 +6,22 @@ import { request as requestSecure, Agent as SecureAgent } from "node:https";
 import { type ConnectionOptions, connect } from "node:tls";
 import { answerTo, bodyOf } from "../../../node/src/runtime/calls/answerTo.ts";
 import { readPem } from "../../../node/src/textFile.ts";
+import { createFailover, MemberError, UnknownOutcomeError } from "../../lib/failover.ts";
 import { reasonOf } from "../../lib/failure.ts";
 
-export type Access = {
+export type Member = {
   readonly url: string;
+  /** Hash of the node's TLS key; null: an authority vouches for it. */
+  readonly pin: string | null;
+};
+
+export type Access = Member & {
+  /** Members that take over if the first one fails. */
+  readonly others?: readonly Member[];
   /** null: the server asks for no user. */
   readonly user: { readonly name: string; readonly password: string } | null;
   /** The token of a user who has signed in already. */
   readonly token?: string | undefined;
-  /** Hash of the node's TLS key; null: an authority vouches for it. */
-  readonly pin: string | null;
   /** Paths of files. */
   readonly cacert?: string | undefined;
   readonly cert?: string | undefined;
@@ -23,7 +29,11 @@ export type Access = {
 };
 
 export type Etcd = {
-  /** @throws Error in the server's words */
+  /**
+   * If a member fails, a read is repeated at another one. A write is not.
+   *
+   * @throws Error in the server's words; UnknownOutcomeError for such a write, if there is another member
+   */
   ask(path: string, body: object): Promise<Readonly<Record<string, unknown>>>;
   /** Raises a cluster's counter. @throws Error in the server's words */
   increment(by: number, idempotencyKey: string | null): Promise<void>;
@@ -33,76 +43,131 @@ export type Etcd = {
 const callTimeoutMs = 60_000;
 /** The maximum length of a text. */
 const answerBytesMax = 512 * 1_024 * 1_024 - 32;
+/** How long to wait for a leader, if there are several members. */
+const electionMsMax = 30_000;
 const unauthorized = 401;
+/** The member, or a proxy before it, cannot serve now. */
+const unavailable = [502, 503, 504];
+
+type Call = {
+  readonly path: string;
+  readonly body: object;
+  readonly headers?: Readonly<Record<string, string>>;
+  /** Whether it does no harm if it is executed twice. */
+  readonly isRepeatable: boolean;
+};
+type Answer = { readonly url: string; readonly status: number; readonly text: string };
 
 export async function openEtcd(access: Access): Promise<Etcd> {
-  const { url, user } = access;
-  const isSecure = url.startsWith("https:");
-  const agent = isSecure ? secureAgent(access) : new Agent({ keepAlive: true });
+  const { user, others = [] } = access;
+  const agents = new Map(
+    [access, ...others].map(({ url, pin }) => [
+      url,
+      url.startsWith("https:") ? secureAgent({ ...access, pin }) : new Agent({ keepAlive: true }),
+    ]),
+  );
+  const failover = createFailover([...agents.keys()]);
+  const hasOthers = agents.size > 1;
   let { token = "" } = access;
 
-  async function call(path: string, body: object, more: Readonly<Record<string, string>> = {}) {
+  async function post(url: string, call: Call, signal: AbortSignal): Promise<Answer> {
     const options = {
       method: "POST",
-      agent,
+      agent: agents.get(url),
       headers: {
         "content-type": "application/json",
         ...(token && { authorization: token }),
-        ...more,
+        ...call.headers,
       },
-      signal: AbortSignal.timeout(callTimeoutMs),
+      signal: AbortSignal.any([signal, AbortSignal.timeout(callTimeoutMs)]),
     };
-    const place = new URL(path, url);
-    const outgoing = isSecure ? requestSecure(place, options) : request(place, options);
-    outgoing.end(JSON.stringify(body));
-    const response = await answerTo(outgoing).catch((error: NodeJS.ErrnoException) => {
+    const place = new URL(call.path, url);
+    const outgoing = (url.startsWith("https:") ? requestSecure : request)(place, options);
+    outgoing.end(JSON.stringify(call.body));
+    const response = await answerTo(outgoing);
+    const text = (await bodyOf(response, answerBytesMax)).toString("utf8");
+    return { url, status: response.statusCode ?? 0, text };
+  }
+
+  async function sendTo(url: string, call: Call, signal: AbortSignal): Promise<Answer> {
+    function fail(message: string, cause: NodeJS.ErrnoException | null): never {
+      if (!hasOthers) throw new Error(message, { cause });
+      if (call.isRepeatable || cause?.code === "ECONNREFUSED") {
+        throw new MemberError(message, { cause, isTemporary: cause === null });
+      }
+      throw new UnknownOutcomeError(message, { cause });
+    }
+
+    const answer = await post(url, call, signal).catch((error: NodeJS.ErrnoException) => {
       const isOwn = error.code === "DEPTH_ZERO_SELF_SIGNED_CERT";
       const instead = isOwn ? ": expected --pin, as `dstack-cluster verify` tells it" : "";
-      throw new Error(`${url}: ${reasonOf(error)}${instead}`, { cause: error });
+      return fail(`${url}: ${reasonOf(signal.aborted ? signal.reason : error)}${instead}`, error);
     });
-    const text = (await bodyOf(response, answerBytesMax)).toString("utf8");
-    return { status: response.statusCode ?? 0, text };
+    return unavailable.includes(answer.status) ? fail(refusalIn(answer), null) : answer;
+  }
+
+  function send(call: Call): Promise<Answer> {
+    return failover.send((url, signal) => sendTo(url, call, signal), { waitMs: electionMsMax });
   }
 
   async function signIn(): Promise<void> {
     if (user === null) return;
     token = "";
-    const { status, text } = await call("/v3/auth/authenticate", user);
-    ({ token } = readAnswer(url, status, text) as { readonly token: string });
+    const answer = await send({ path: "/v3/auth/authenticate", body: user, isRepeatable: true });
+    ({ token } = readAnswer(answer) as { readonly token: string });
   }
 
-  async function ask(...args: Parameters<typeof call>) {
-    let { status, text } = await call(...args);
-    if (status === unauthorized && user !== null) {
-      // Tokens expire, some etcd's after five minutes.
-      await signIn();
-      ({ status, text } = await call(...args));
-    }
-    return readAnswer(url, status, text);
+  async function ask(call: Call) {
+    const answer = await send(call);
+    if (answer.status !== unauthorized || user === null) return readAnswer(answer);
+    // Tokens expire, some etcd's after five minutes.
+    await signIn();
+    return readAnswer(await send(call));
   }
 
   await signIn();
   return {
-    ask: (path, body) => ask(`/v3/${path}`, body),
+    ask: (path, body) => ask({ path: `/v3/${path}`, body, isRepeatable: isRead(path, body) }),
     async increment(by, key) {
-      await ask("/increment", { by }, key === null ? {} : { "idempotency-key": key });
+      const headers = key === null ? {} : { "idempotency-key": key };
+      await ask({ path: "/increment", body: { by }, headers, isRepeatable: key !== null });
     },
-    close: () => agent.destroy(),
+    close() {
+      for (const agent of agents.values()) agent.destroy();
+    },
   };
 }
 
-function readAnswer(url: string, status: number, text: string): Readonly<Record<string, unknown>> {
-  let answer: unknown;
-  try {
-    answer = JSON.parse(text);
-  } catch {
-    throw new Error(`${url} answered ${status}, and no JSON: is it an etcd's client URL?`);
-  }
-  const { error, message, detail } = answer as Readonly<Record<string, unknown>>;
-  if (status === 200 && error === undefined) return answer as Readonly<Record<string, unknown>>;
+function isRead(path: string, body: object): boolean {
+  if (path !== "kv/txn") return path === "kv/range";
+  const { success = [], failure = [] } = body as Partial<Record<string, readonly object[]>>;
+  return [...success, ...failure].every((operation) => "request_range" in operation);
+}
+
+function readAnswer(answer: Answer): Readonly<Record<string, unknown>> {
+  const fields = fieldsIn(answer);
+  const { error } = fields ?? {};
+  if (fields !== null && answer.status === 200 && error === undefined) return fields;
+  throw new Error(refusalIn(answer));
+}
+
+function refusalIn(answer: Answer): string {
+  const { url, status } = answer;
+  const fields = fieldsIn(answer);
+  if (fields === null) return `${url} answered ${status}, and no JSON: is it an etcd's client URL?`;
+  const { error, message, detail } = fields;
   const reason = String(message ?? error ?? detail ?? `status ${status}`);
   const isNobody = reason.includes("user name is empty");
-  throw new Error(`${url}: ${reason}${isNobody ? ": expected --user or --token" : ""}`);
+  return `${url}: ${reason}${isNobody ? ": expected --user or --token" : ""}`;
+}
+
+/** @returns null if it is not JSON */
+function fieldsIn({ text }: Answer): Readonly<Record<string, unknown>> | null {
+  try {
+    return JSON.parse(text);
+  } catch {
+    return null;
+  }
 }
 
 /** Sends nothing before the other side has proved the right key. */

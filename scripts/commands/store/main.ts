@@ -1,6 +1,5 @@
 /** Saves a cluster's keys to a file, or restores them from one. */
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
-import { get } from "../../lib/get.ts";
 import { complain } from "../../lib/terminal.ts";
 import { findMembers } from "../../target/find.ts";
 import { namedMembers } from "../../target/options.ts";
@@ -8,7 +7,7 @@ import { parseVerifyOptions } from "../verify/cli.ts";
 import { judge } from "../verify/main.ts";
 import { parseStoreOptions, type StoreOptions, type Task } from "./cli.ts";
 import { isDirectory, readDirectory } from "./directory.ts";
-import { type Access, type Etcd, openEtcd } from "./etcd.ts";
+import { type Access, type Etcd, type Member, openEtcd } from "./etcd.ts";
 import { readSaved, type Saved, writeSaved } from "./file.ts";
 import { type FormerCounter, restoreCounter } from "./formerCounter.ts";
 import { countLeftOut, keysText, type LeftOut, leftOutLines } from "./leftOut.ts";
@@ -18,8 +17,6 @@ import { chooseKeys, isAskedFor, readKeys } from "./save.ts";
 /** etcd's API cannot write guarded keys, so a saved file is no backup of them. */
 const notRestored =
   "Keys that only their service writes, such as those of jobs and events, can be saved, but not restored.";
-
-const healthMsMax = 5_000;
 
 type Of<Kind extends Task["kind"]> = Extract<Task, { readonly kind: Kind }>;
 
@@ -125,33 +122,28 @@ async function accessOf(options: Omit<StoreOptions, "task">): Promise<Access> {
   if (user !== undefined && password === undefined) {
     throw new UsageError(`--user ${user}: expected the password in ETCDCTL_PASSWORD`);
   }
-  const url = await chooseMember(await findMembers(options));
+  const urls = await findMembers(options);
   const isLocal = namedMembers(options) === undefined;
+  const [first, ...others] =
+    isLocal && urls.some((url) => url.startsWith("https:"))
+      ? await findVerified(urls, dataDir)
+      : urls.map((url) => ({ url, pin: isLocal ? null : (rest.pin ?? null) }));
+  if (first === undefined) {
+    throw new Error(`no member passes \`dstack-cluster verify --root dev\`: ${urls.join(", ")}`);
+  }
   return {
     ...rest,
-    url,
+    ...first,
+    others,
     user: user === undefined ? null : { name: user, password: password ?? "" },
-    pin: isLocal ? await findLocalPin(url, dataDir) : (rest.pin ?? null),
   };
 }
 
-/** The first member that is healthy. If none is, the first one: its error then says what is wrong. */
-async function chooseMember(members: readonly string[]): Promise<string> {
-  const [first = ""] = members;
-  if (members.length === 1) return first;
-  for (const member of members) {
-    const health = await get(new URL("/health", member), healthMsMax).catch(() => null);
-    if (health?.status === 200) return member;
-  }
-  return first;
-}
-
-/** @returns `null` without TLS. Rejects if the local cluster's node does not pass `verify`. */
-async function findLocalPin(url: string, dataDir: string): Promise<string | null> {
-  if (!url.startsWith("https:")) return null;
-  // The node has another key after each start.
+/** The local cluster's members that pass `verify`, with their TLS keys. A node has another key after each start. */
+async function findVerified(urls: readonly string[], dataDir: string): Promise<readonly Member[]> {
   const { verdict } = await judge(parseVerifyOptions(["--root", "dev", "--data-dir", dataDir]));
-  const member = verdict.members.find(({ endpoint, pin }) => endpoint === url && pin !== null);
-  if (member !== undefined) return member.pin;
-  throw new Error(`${url} does not pass \`dstack-cluster verify --root dev\``);
+  return urls.flatMap((url) => {
+    const member = verdict.members.find(({ endpoint, pin }) => endpoint === url && pin !== null);
+    return member === undefined ? [] : [{ url, pin: member.pin }];
+  });
 }

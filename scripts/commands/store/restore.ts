@@ -2,12 +2,15 @@
  * Restores saved keys. A key that has the saved value already is skipped, so a restore that broke off can simply be
  * repeated.
  */
+import { UnknownOutcomeError } from "../../lib/failover.ts";
 import type { Etcd } from "./etcd.ts";
 import type { Saved } from "./file.ts";
 
 /** etcd's limits are 128 operations and 1.5 MiB. */
 const opsMax = 128;
 const bytesMax = 1_024 * 1_024;
+/** How many members may fail while one lot is put. */
+const failuresMax = 5;
 
 type Found = { readonly value?: string; readonly mod_revision: string };
 type Txn = {
@@ -69,12 +72,18 @@ async function refuseOthers(etcd: Etcd, lots: readonly (readonly Saved[])[]): Pr
   );
 }
 
-/** Puts all keys if each is still as it was seen, or else none. */
+/**
+ * Puts all keys if each is still as it was seen, or else none. If a member fails meanwhile, the keys are read again to
+ * see whether they were put. Should its transaction arrive late, the comparisons let only one of the two succeed.
+ */
 async function putLot(
   etcd: Etcd,
   lot: readonly Saved[],
   others: Others,
 ): Promise<Omit<Restored, "there">> {
+  let failures = 0;
+  /** Number of keys in the last transaction whose outcome is unknown. */
+  let unconfirmed = 0;
   for (;;) {
     const found = await look(etcd, lot);
     const other = lot.filter((each, at) => isOther(each, found[at])).map(nameOf);
@@ -85,12 +94,18 @@ async function putLot(
         : [],
     );
     const kept = others === "keep" ? other : [];
-    if (due.length === 0) return { put: 0, kept };
-    const { succeeded } = (await etcd.ask("kv/txn", {
-      compare: due.map(({ key, mod_revision }) => ({ key, target: "MOD", mod_revision })),
-      success: due.map(({ key, value }) => ({ request_put: { key, value } })),
-    })) as Txn;
-    if (succeeded === true) return { put: due.length, kept };
+    if (due.length === 0) return { put: unconfirmed, kept };
+    try {
+      const { succeeded } = (await etcd.ask("kv/txn", {
+        compare: due.map(({ key, mod_revision }) => ({ key, target: "MOD", mod_revision })),
+        success: due.map(({ key, value }) => ({ request_put: { key, value } })),
+      })) as Txn;
+      if (succeeded === true) return { put: due.length, kept };
+    } catch (error) {
+      failures += 1;
+      if (!(error instanceof UnknownOutcomeError) || failures > failuresMax) throw error;
+      unconfirmed = due.length;
+    }
   }
 }
 

@@ -1,10 +1,10 @@
 /** The cluster's job market for a worker. Calls have the worker's signature, and go one after another. */
-import { setTimeout as pause } from "node:timers/promises";
 import { type Account, createClient } from "../../../node/client/index.ts";
 import { isPassing, problemIn } from "../../../node/client/problem.ts";
 import { signUpload } from "../../../node/src/services/content/uploaders.ts";
 import { addressOf, type Signer, signCall } from "../../../node/src/services/signed.ts";
 import type { Domain } from "../../../node/src/services/typedCall.ts";
+import { createFailover, type Failover, MemberError, NoMemberError } from "../../lib/failover.ts";
 import { reasonOf } from "../../lib/failure.ts";
 import { get } from "../../lib/get.ts";
 
@@ -54,6 +54,7 @@ export async function openMarket({
   const { call } = client.service<never>() as unknown as {
     call(route: string, given: object): Promise<never>;
   };
+  const failover = createFailover(members);
   const address = addressOf(signer);
   const signTypedData: Account["signTypedData"] = async ({ message: { route, body, nonce } }) =>
     signCall(signer, domain, { route, body: JSON.parse(body), nonce: Number(nonce) }).signature;
@@ -67,7 +68,7 @@ export async function openMarket({
     ask: (route, given = {}) => call(route, given),
     proof: (key) => client.proof(key),
     signUpload: (cid) => signUpload(signer, domain, cid),
-    raw: (method, path, given) => exchange({ members, token }, method, path, given),
+    raw: (method, path, given) => exchange({ failover, token }, method, path, given),
   };
 }
 
@@ -76,8 +77,7 @@ export async function domainAt(
   members: readonly string[],
   contract: string | null,
 ): Promise<Domain> {
-  const failures: string[] = [];
-  for (const member of members) {
+  async function readDomain(member: string): Promise<Domain> {
     try {
       const { text } = await get(new URL("/status", member), answerMsMax);
       const { chain } = JSON.parse(text) as {
@@ -88,70 +88,53 @@ export async function domainAt(
         throw new Error(`it is of the cluster ${chain.contract}, expected ${contract}`);
       }
       return { chainId: chain.id, contract: chain.contract };
-    } catch (error) {
-      failures.push(`${member}: ${reasonOf(error)}`);
+    } catch (cause) {
+      throw new MemberError(`${member}: ${reasonOf(cause)}`, { cause, isTemporary: false });
     }
   }
-  throw new Error(`no member answers: ${failures.join("; ")}`);
+
+  return createFailover(members)
+    .send(readDomain)
+    .catch((cause: unknown) => {
+      throw new Error(`no member answers: ${reasonOf(cause)}`, { cause });
+    });
 }
 
 /** How long a file waits for members that are away or without a leader. */
 const waitMsMax = 60_000;
-const againMs = 1_000;
 
-/** @throws Error with the first refusal, or with the reason why no member answered */
+/**
+ * Any request here can be repeated: it reads, or uploads a file that its content names.
+ *
+ * @throws Error with the first refusal, or with the reason why no member answered
+ */
 export async function exchange(
-  options: Pick<MarketOptions, "members" | "token">,
+  { failover, token }: Pick<MarketOptions, "token"> & { readonly failover: Failover },
   method: string,
   path: string,
-  given: Raw,
+  { body, signal: outer }: Raw,
 ): Promise<Uint8Array> {
-  const endMs = Date.now() + waitMsMax;
-  for (;;) {
-    const { bytes, failure, isFinal } = await once(options, method, path, given);
-    if (bytes !== null) return bytes;
-    if (isFinal || Date.now() > endMs) throw new Error(failure);
-    await pause(againMs, undefined, given.signal && { signal: given.signal });
-  }
-}
-
-type Exchanged = {
-  readonly bytes: Uint8Array | null;
-  readonly failure: string;
-  /** The answer would be the same at any other time. */
-  readonly isFinal: boolean;
-};
-
-async function once(
-  { members, token }: Pick<MarketOptions, "members" | "token">,
-  method: string,
-  path: string,
-  { body, signal }: Raw,
-): Promise<Exchanged> {
-  const failures = new Set<string>();
-  let unknown = 0;
   const headers = token === undefined ? {} : { authorization: token };
+  const init = { method, headers, ...(body && { body: Buffer.from(body) }) };
   const [place] = path.split("?");
-  for (const member of members) {
-    signal?.throwIfAborted();
-    try {
-      const given = { ...(body && { body: Buffer.from(body) }), ...(signal && { signal }) };
-      const response = await fetch(new URL(path, member), { method, headers, ...given });
-      if (response.ok) {
-        return { bytes: new Uint8Array(await response.arrayBuffer()), failure: "", isFinal: true };
-      }
-      const problem = await problemIn(response);
-      const { status, code, title, detail = title } = problem;
-      // Another member may know what this one doesn't.
-      const isFinal = status < 500 && status !== 404 && !isPassing(problem);
-      if (isFinal)
-        return { bytes: null, failure: `${method} ${place}: ${code}: ${detail}`, isFinal };
-      if (status === 404) unknown += 1;
-      failures.add(`${code}: ${detail}`);
-    } catch (error) {
-      failures.add(`${member}: ${reasonOf(error)}`);
+
+  async function transfer(member: string, signal: AbortSignal): Promise<Uint8Array> {
+    const answer = await fetch(new URL(path, member), { ...init, signal })
+      .then(async (response) => (response.ok ? response.bytes() : problemIn(response)))
+      .catch((cause: unknown) => {
+        throw new MemberError(`${member}: ${reasonOf(cause)}`, { cause, isTemporary: true });
+      });
+    if (answer instanceof Uint8Array) return answer;
+    const { status, code, title, detail = title } = answer;
+    // Another member may have the file that this one lacks.
+    if (status === 404 || status >= 500 || isPassing(answer)) {
+      throw new MemberError(`${code}: ${detail}`, { isTemporary: status !== 404 });
     }
+    throw new Error(`${method} ${place}: ${code}: ${detail}`);
   }
-  const failure = `${method} ${place}: ${[...failures].join("; ")}`;
-  return { bytes: null, failure, isFinal: unknown === members.length };
+
+  return failover.send(transfer, { waitMs: waitMsMax, signal: outer }).catch((cause: unknown) => {
+    if (!(cause instanceof NoMemberError)) throw cause;
+    throw new Error(`${method} ${place}: ${cause.message}`, { cause });
+  });
 }

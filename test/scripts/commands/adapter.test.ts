@@ -12,7 +12,7 @@ import { listenLocally } from "../../support/servers.ts";
 
 const frontend = "http://localhost:3000";
 
-async function serve({ isFirstCutOff = false } = {}) {
+async function serve({ isFirstCutOff = false, members = null as readonly string[] | null } = {}) {
   const [written, passedOn]: [unknown[], unknown[]] = [[], []];
   const member = createHttpServer(({ url, headers }, response) => {
     passedOn.push([url, headers.authorization]);
@@ -28,9 +28,11 @@ async function serve({ isFirstCutOff = false } = {}) {
   onTestFinished(() => ending.abort());
   const servers = isFirstCutOff ? [cutOff, member] : [member];
   const adapter = createServer({
-    members: await Promise.all(
-      servers.map(async (one) => `http://127.0.0.1:${await listenLocally(one)}`),
-    ),
+    members:
+      members ??
+      (await Promise.all(
+        servers.map(async (one) => `http://127.0.0.1:${await listenLocally(one)}`),
+      )),
     token: "secret",
     origin: [frontend],
     address: "0xab",
@@ -49,7 +51,7 @@ async function serve({ isFirstCutOff = false } = {}) {
   }
   const open = (headers = {}) =>
     new WebSocket(`ws://127.0.0.1:${port}/api/v1/jobs/live`, { headers });
-  return { ask, open, written, passedOn, keys };
+  return { ask, open, port, written, passedOn, keys };
 }
 
 test.each([
@@ -74,8 +76,32 @@ test("a write that goes on to the next member keeps its key, and the next write 
   await ask("POST /api/betanet/deploy");
   await ask("POST /api/betanet/deploy", { "idempotency-key": "own" });
   const [first, , second] = keys;
-  expect(keys).toEqual([first, first, second, second, "own", "own"]);
+  // The member that failed is not asked first again.
+  expect(keys).toEqual([first, first, second, "own"]);
   expect(first).not.toBe(second);
+});
+
+test("a WebSocket goes to the next member if one refuses it", async () => {
+  const { open } = await serve({ isFirstCutOff: true });
+  for (const _ of [1, 2]) expect(String((await once(open(), "message"))[0])).toContain("atMs");
+});
+
+test("streams end when their member becomes unhealthy, and new ones go to another", async () => {
+  async function startMember(name: string, health: number): Promise<string> {
+    const server = createHttpServer(({ url }, response) => {
+      if (url === "/health") response.writeHead(health).end();
+      else response.writeHead(200, { "content-type": "text/event-stream" }).write(name);
+    });
+    new WebSocketServer({ server }).on("connection", (client) => client.send(`"${name}"`));
+    return `http://127.0.0.1:${await listenLocally(server)}`;
+  }
+  const { open, port } = await serve({
+    members: [await startMember("cut off", 503), await startMember("healthy", 200)],
+  });
+  const socket = open();
+  const events = fetch(`http://127.0.0.1:${port}/flags`).then((response) => response.text());
+  await Promise.all([once(socket, "close"), expect(events).rejects.toThrow()]);
+  expect(String((await once(open(), "message"))[0])).toBe('"healthy"');
 });
 
 test("programs and the named frontend write, and large rewards stay exact", async () => {

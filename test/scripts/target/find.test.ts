@@ -5,7 +5,7 @@ import { main as store } from "../../../scripts/commands/store/main.ts";
 import { commands } from "../../../scripts/commands/table.ts";
 import { findLocalCluster, findMembers } from "../../../scripts/target/find.ts";
 import { temporaryFolder } from "../../support/folders.ts";
-import { listenLocally } from "../../support/servers.ts";
+import { listenLocally, serveHttp } from "../../support/servers.ts";
 
 const [first, second] = ["http://127.0.0.1:1", "http://127.0.0.1:2"] as const;
 
@@ -24,10 +24,13 @@ test("--url and --cluster are refused together", async () => {
   );
 });
 
-test("named members need no local cluster", async () => {
+test("named members need no local cluster, and a healthy one comes first", async () => {
   const dataDir = temporaryFolder();
   expect(await findMembers({ dataDir, url: first })).toEqual([first]);
-  expect(await findMembers({ dataDir, cluster: [first, second] })).toEqual([first, second]);
+  const unhealthy = await serveHttp((_request, response) => response.writeHead(503).end());
+  const healthy = await serveHttp((_request, response) => response.end());
+  const cluster = [unhealthy, healthy];
+  expect(await findMembers({ dataDir, cluster })).toEqual([healthy, unhealthy]);
 });
 
 test("without a cluster, the error names Compose only if it was looked for", async () => {

@@ -74,3 +74,13 @@ test("a nonce from when this machine's clock was ahead is learnt from", async ()
   await market.speak("POST /api/v1/workers/heartbeat");
   expect(said).toEqual([expect.any(Number), used + 1]);
 });
+
+test("a file comes from the next member if one accepts the request and stops serving", async () => {
+  const stuck = await serveHttp(({ url = "" }, response) => {
+    if (open.includes(url)) response.end(status);
+    else if (url === "/health") response.writeHead(503).end();
+  });
+  const serving = await serveHttp((_request, response) => response.end("file"));
+  const market = await openMarket({ members: [stuck, serving], signer, contract: null });
+  expect(Buffer.from(await market.raw("GET", "/ipfs/any", {})).toString()).toBe("file");
+});

@@ -1,0 +1,79 @@
+/** `store` goes on at another member if one fails in the middle of its work. */
+import { join } from "node:path";
+import { text } from "node:stream/consumers";
+import { expect, onTestFinished, test } from "vitest";
+import { openEtcd } from "../../../../scripts/commands/store/etcd.ts";
+import { writeSaved } from "../../../../scripts/commands/store/file.ts";
+import { main } from "../../../../scripts/commands/store/main.ts";
+import { restoreKeys } from "../../../../scripts/commands/store/restore.ts";
+import { readKeys } from "../../../../scripts/commands/store/save.ts";
+import { host, start } from "../../../node/http/wire.ts";
+import { temporaryFolder } from "../../../support/folders.ts";
+import { loneStore } from "../../../support/loneStore.ts";
+import { serveHttp } from "../../../support/servers.ts";
+
+/** `dies`: it executes the request, and the answer is lost. */
+type Fault = "dies" | "is cut off" | "hangs";
+
+const keys = Array.from({ length: 40 }, (_, at) => ({
+  key: btoa(`k${10 + at}`),
+  value: btoa("v"),
+}));
+
+/** Two members of one store. The first fails for good at the first request that `isFatal` selects. */
+async function startMembers(fault: Fault, isFatal: (body: string) => boolean) {
+  const { server } = await start({ store: loneStore() });
+  const second = `http://${host}:${server.port}`;
+  let hasFailed = false;
+  const first = await serveHttp(async (request, response) => {
+    const body = await text(request);
+    if (request.url === "/health") return void response.writeHead(hasFailed ? 503 : 200).end();
+    hasFailed ||= isFatal(body);
+    if (hasFailed && fault === "hangs") return;
+    if (hasFailed && fault === "is cut off") {
+      return void response.writeHead(503).end('{"error":"etcdserver: no leader"}');
+    }
+    const answer = await (await fetch(second + request.url, { method: "POST", body })).text();
+    if (hasFailed) response.destroy();
+    else response.end(answer);
+  });
+  const others = [{ url: second, pin: null }];
+  const etcd = await openEtcd({ url: first, pin: null, user: null, others });
+  onTestFinished(etcd.close);
+  return { etcd, first, second, hasFailed: () => hasFailed };
+}
+
+const faults = ["dies", "is cut off", "hangs"] as const;
+
+test.each(faults)("a save has all keys if its member %s after the first pages", async (fault) => {
+  const { etcd, hasFailed } = await startMembers(fault, (body) => body.includes('"limit":32'));
+  await restoreKeys(etcd, keys, "refuse");
+  const saved: unknown[] = [];
+  for await (const key of (await readKeys(etcd, "")).keys) saved.push(key);
+  expect(saved).toEqual(keys);
+  expect(hasFailed()).toBe(true);
+});
+
+test.each(faults)("a restore puts each key once if its member %s at a write", async (fault) => {
+  const { etcd } = await startMembers(fault, (body) => body.includes("request_put"));
+  expect(await restoreKeys(etcd, keys, "refuse")).toEqual({ put: 40, there: 0, kept: [] });
+  const { kvs } = await etcd.ask("kv/range", { key: btoa("k"), range_end: btoa("l") });
+  expect(kvs).toMatchObject(keys.map((saved) => ({ ...saved, version: "1" })));
+});
+
+test("an increment without an idempotency key is not repeated if its answer is lost", async () => {
+  const { etcd, second } = await startMembers("dies", () => true);
+  await expect(etcd.increment(1, null)).rejects.toMatchObject({ name: "UnknownOutcomeError" });
+  expect(await (await fetch(`${second}/counter`)).json()).toMatchObject({ value: 1 });
+});
+
+test("--cluster moves on, and --url means that member alone", async () => {
+  const { first, second } = await startMembers("is cut off", () => true);
+  const file = join(temporaryFolder(), "keys.jsonl");
+  await writeSaved(file, { revision: "1", keys });
+  const restored = await main(["restore", file, "--cluster", `${first},${second}`]);
+  expect(restored).toMatchObject({ document: { put: 40 } });
+  await expect(main(["restore", file, "--url", first])).rejects.toThrow(
+    `${first}: etcdserver: no leader`,
+  );
+});

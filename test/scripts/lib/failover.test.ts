@@ -1,0 +1,102 @@
+/** Commands prefer healthy members, and move on when one fails. */
+import { expect, onTestFinished, test } from "vitest";
+import {
+  createFailover,
+  MemberError,
+  NoMemberError,
+  UnknownOutcomeError,
+} from "../../../scripts/lib/failover.ts";
+import { checkHealth, orderByHealth } from "../../../scripts/lib/health.ts";
+import { serveHttp } from "../../support/servers.ts";
+
+const healthy = () => serveHttp((_request, response) => response.end("{}"));
+const cutOff = () =>
+  serveHttp((_request, response) => response.writeHead(503).end('{"detail":"no leader"}'));
+const paused = () => serveHttp(() => undefined);
+const dead = () => serveHttp((request) => request.socket.destroy());
+
+test("an unhealthy member is described in its own words", async () => {
+  expect(await checkHealth(await cutOff())).toBe("no leader");
+  expect(await checkHealth(`${await healthy()}/`)).toBeNull();
+});
+
+test("a healthy member comes before those that are dead, paused or cut off", async () => {
+  const unhealthy = [await dead(), await paused(), await cutOff()];
+  const good = await healthy();
+  expect(await orderByHealth([...unhealthy, good])).toEqual([good, ...unhealthy]);
+});
+
+test("the order stays if no member is healthy", async () => {
+  const members = [await cutOff(), await dead()];
+  expect(await orderByHealth(members)).toEqual(members);
+});
+
+test("a single member is not checked", async () => {
+  const paths: unknown[] = [];
+  const member = await serveHttp(({ url }, response) => response.end(String(paths.push(url))));
+  expect(await orderByHealth([member])).toEqual([member]);
+  expect(paths).toEqual([]);
+});
+
+/** Each member fails with its errors, one for each request, and then serves. */
+function failing(errors: Readonly<Record<string, Error[]>>) {
+  const asked: string[] = [];
+  async function request(member: string): Promise<string> {
+    asked.push(member);
+    const error = errors[member]?.shift();
+    if (error !== undefined) throw error;
+    return member;
+  }
+  return { asked, request, failover: createFailover(Object.keys(errors)) };
+}
+
+const failure = (reason: string, isTemporary = false) => new MemberError(reason, { isTemporary });
+
+test("a member that failed comes last for later requests", async () => {
+  const { asked, request, failover } = failing({ a: [failure("down")], b: [] });
+  expect([await failover.send(request), await failover.send(request)]).toEqual(["b", "b"]);
+  expect(asked).toEqual(["a", "b", "b"]);
+});
+
+test("a write with an unknown outcome is not repeated, and the next request goes elsewhere", async () => {
+  const { asked, request, failover } = failing({ a: [new UnknownOutcomeError("lost")], b: [] });
+  await expect(failover.send(request)).rejects.toThrow(UnknownOutcomeError);
+  expect(asked).toEqual(["a"]);
+  expect(await failover.send(request)).toBe("b");
+});
+
+test("only a temporary failure is waited for", async () => {
+  const waitMs = 600_000;
+  const electing = failing({ a: [failure("down"), failure("down")], b: [failure("later", true)] });
+  expect(await electing.failover.send(electing.request, { waitMs })).toBe("b");
+  const down = failing({ a: [failure("a is down")], b: [failure("b is down")] });
+  await expect(down.failover.send(down.request, { waitMs })).rejects.toThrow(
+    new NoMemberError("a is down; b is down", { cause: failure("b is down") }),
+  );
+});
+
+test("a request without a time limit moves on from a paused member", async () => {
+  const members = [await paused(), await healthy()];
+  const answered = await createFailover(members).send((member, signal) =>
+    fetch(member, { signal }).then(
+      () => member,
+      (error: unknown) => Promise.reject(failure(String(error))),
+    ),
+  );
+  expect(answered).toBe(members[1]);
+});
+
+test("a stream stays at an unhealthy member until another one is healthy", async () => {
+  let checks = 0;
+  const other = await serveHttp((_request, response) => {
+    checks += 1;
+    response.writeHead(checks === 1 ? 503 : 200).end();
+  });
+  const member = await cutOff();
+  const failover = createFailover([member, other]);
+  const { signal, stop } = failover.watch(member);
+  onTestFinished(stop);
+  await expect.poll(() => signal.aborted).toBe(true);
+  expect(checks).toBeGreaterThan(1);
+  expect(await failover.send(async (next) => next)).toBe(other);
+});
