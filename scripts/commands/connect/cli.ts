@@ -36,6 +36,9 @@ It listens on 127.0.0.1 alone, for HTTP/1.1 and gRPC without TLS, and hands each
 has passed \`verify\`, by the TLS key in its quote. It verifies again when a member has started anew, and every few
 minutes: a member that no longer passes loses its connections.
 
+It checks /health of each member every second. An unhealthy member is left out and loses its connections, so that their
+clients reconnect. If no member is healthy, connections go to any that accepts them.
+
 With --cert and --key it shows members a certificate, as \`admission\` writes it: then every program of this machine
 that speaks with it is that user. The files are read again for each connection.
 

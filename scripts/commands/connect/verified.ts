@@ -11,6 +11,7 @@ import { type Member, openTunnel, type Trusted } from "./tunnel.ts";
 const againMs = 300_000;
 /** Used while a member does not pass, as during a restart. */
 const soonMs = 30_000;
+const healthEveryMs = 1_000;
 
 /** @returns a sentence about the members that pass */
 export async function connectToVerified({
@@ -32,7 +33,7 @@ export async function connectToVerified({
     summary = summaryOf(next);
     return trustedIn(next, before);
   };
-  await openTunnel(port, first, look, identity);
+  await openTunnel(port, first, look, identity, { everyMs: healthEveryMs, report: complain });
   return summary;
 }
 

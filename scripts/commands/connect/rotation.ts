@@ -1,0 +1,48 @@
+/**
+ * Decides which members get the connections of `connect`: the healthy ones, or all if none is healthy.
+ *
+ * During an election all members are unhealthy, and they recover one after another. So a member loses its open
+ * connections only after it has failed twice in a row while another member was healthy.
+ */
+
+/** The result of one round of checks: why each member is unhealthy, or null, by its endpoint. */
+export type Checks = ReadonlyMap<string, string | null>;
+
+export type Rotation = {
+  isLeftOut(endpoint: string): boolean;
+  /** @returns the members whose connections have to end */
+  update(checks: Checks): readonly string[];
+};
+
+const failuresMax = 2;
+
+/** @param report gets a sentence for each change */
+export function createRotation(report: (sentence: string) => void): Rotation {
+  /** For each member that is left out, the number of rounds that it has failed in a row. */
+  const failures = new Map<string, number>();
+  let isNoneHealthy = false;
+
+  function update(checks: Checks): readonly string[] {
+    const wasNoneHealthy = isNoneHealthy;
+    isNoneHealthy = ![...checks.values()].includes(null);
+    if (isNoneHealthy) {
+      if (!wasNoneHealthy) report("No member is healthy. Connections go to any that accepts them.");
+      for (const endpoint of failures.keys()) failures.set(endpoint, 0);
+      return [];
+    }
+    if (wasNoneHealthy) report("A member is healthy again.");
+    for (const [endpoint, reason] of checks) {
+      const before = failures.get(endpoint);
+      if (reason === null) {
+        if (failures.delete(endpoint))
+          report(`${endpoint} is healthy again, and gets connections.`);
+      } else {
+        if (before === undefined) report(`${endpoint} is left out: ${reason}`);
+        failures.set(endpoint, (before ?? 0) + 1);
+      }
+    }
+    return [...checks.keys()].filter((endpoint) => (failures.get(endpoint) ?? 0) >= failuresMax);
+  }
+
+  return { update, isLeftOut: (endpoint) => failures.has(endpoint) };
+}

@@ -1,0 +1,91 @@
+/** `connect` passes connections on to members that serve. */
+import { once } from "node:events";
+import { get } from "node:http";
+import { createServer } from "node:https";
+import { connect } from "node:net";
+import { text } from "node:stream/consumers";
+import { expect, onTestFinished, test } from "vitest";
+import { createTlsIdentity } from "../../../../node/src/transport/identity.ts";
+import { type Member, openTunnel } from "../../../../scripts/commands/connect/tunnel.ts";
+import { pinOf } from "../../../../scripts/commands/verify/channel.ts";
+import { listenLocally, portOf } from "../../../support/servers.ts";
+
+const host = "127.0.0.1";
+const againMs = 1_000_000;
+
+type Health = "healthy" | "cut off" | "silent";
+
+/** It answers other paths than /health with its name. */
+async function startMember(name: string, health: Health = "healthy") {
+  const { certificate: cert, privateKey, tlsKey } = await createTlsIdentity(host);
+  const key = privateKey.export({ type: "pkcs8", format: "pem" });
+  const state = { health };
+  const server = createServer({ cert, key, keepAliveTimeout: againMs }, ({ url }, response) => {
+    if (url !== "/health" || state.health === "healthy") response.end(name);
+    else if (state.health === "cut off") response.writeHead(503).end('{"detail":"no leader"}');
+  });
+  const endpoint = `https://${host}:${await listenLocally(server)}`;
+  return Object.assign(state, { endpoint, pin: pinOf(tlsKey) });
+}
+
+async function open(members: readonly Member[], verified = members) {
+  const reports: string[] = [];
+  const server = await openTunnel(
+    0,
+    { members, againMs },
+    async () => ({ members: verified, againMs }),
+    () => null,
+    { everyMs: 20, report: (sentence) => reports.push(sentence) },
+  );
+  onTestFinished(() => void server.close());
+  const port = portOf(server);
+  /** The members that answer four new connections. */
+  async function answering(): Promise<readonly string[]> {
+    const names = new Set<string>();
+    for (let count = 0; count < 4; count += 1) {
+      const [response] = await once(get({ host, port, agent: false }), "response");
+      names.add(await text(response));
+    }
+    return [...names].sort();
+  }
+  return { port, reports, answering };
+}
+
+test("a member that is cut off gets no connections until it is healthy again", async () => {
+  const [a, b] = [await startMember("a", "cut off"), await startMember("b")];
+  const { reports, answering } = await open([a, b]);
+  expect(await answering()).toEqual(["b"]);
+  expect(reports).toContain(`${a.endpoint} is left out: no leader`);
+  a.health = "healthy";
+  await expect.poll(answering).toEqual(["a", "b"]);
+  expect(reports).toContain(`${a.endpoint} is healthy again, and gets connections.`);
+});
+
+test.each(["cut off", "silent"] as const)(
+  "a member that becomes %s loses its connections",
+  async (health) => {
+    const [a, b] = [await startMember("a"), await startMember("b", "cut off")];
+    const { port, answering } = await open([a, b]);
+    const client = connect(port, host);
+    onTestFinished(() => void client.destroy());
+    client.write("GET / HTTP/1.1\r\nhost: any\r\n\r\n");
+    expect(String(await once(client, "data"))).toMatch(/a$/);
+    a.health = health;
+    b.health = "healthy";
+    await once(client, "close");
+    expect(await answering()).toEqual(["b"]);
+  },
+);
+
+test("connections are passed on even if no member is healthy", async () => {
+  const members = [await startMember("a", "cut off"), await startMember("b", "cut off")];
+  const { reports, answering } = await open(members);
+  expect(await answering()).toEqual(["a", "b"]);
+  expect(reports).toEqual(["No member is healthy. Connections go to any that accepts them."]);
+});
+
+test("a member with a new key is verified and taken back before any client tries it", async () => {
+  const [a, b] = [await startMember("a"), await startMember("b")];
+  const { answering } = await open([{ ...a, pin: "sha256//of another start" }, b], [a, b]);
+  await expect.poll(answering).toEqual(["a", "b"]);
+});
