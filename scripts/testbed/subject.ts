@@ -1,12 +1,13 @@
 /** A cluster that was started for faults, and its own evidence of the run. */
 import { reasonOf } from "../lib/failure.ts";
 import type { Breakable } from "./breakable.ts";
+import type { DiskConditions } from "./diskFaults/conditions.ts";
 
 /**
  * Abilities that some subjects lack. `shaping` covers all faults of links between nodes, except a
  * cut both ways.
  */
-export type Ability = "shaping" | "full-disk" | "rpc";
+export type Ability = "shaping" | "mount" | "rpc";
 
 /** Why clusters of containers lack an ability, as far as that is known before one is started. */
 export const containersLack: ReadonlyMap<Ability, string> = new Map([
@@ -37,8 +38,12 @@ export type Subject = {
   readonly nodes: readonly SubjectNode[];
   /** The abilities that this subject lacks, and why, for people. */
   readonly lacks: ReadonlyMap<Ability, string>;
-  /** Fills a node's disk. Returns a function that makes room again. */
+  /** Fills the file system of a node's disk, which needs `mount`. Returns a function that makes room again. */
   fillDisk(number: number): Promise<() => Promise<void>>;
+  /** Makes a node's disk slow or full from within its process. */
+  readonly impairDisk: DiskConditions["impair"];
+  /** The folder on this machine that holds a node's disk. */
+  diskFolder(number: number): string;
   /** Called before one node's bytes are handed to the other. Returns a function that ends this. */
   onDelivery(from: number, to: number, listener: () => void): () => void;
   /** null: the members run no containers. */

@@ -100,11 +100,19 @@ test("a node's wall clock is off by what it is told", async () => {
 });
 
 test("a node finds no room on a disk that was filled, and as much as before later", async (context) => {
-  context.skip(subject.lacks.has("full-disk"), subject.lacks.get("full-disk"));
+  context.skip(subject.lacks.has("mount"), subject.lacks.get("mount"));
   const free = await subject.fillDisk(3);
   expect(await roomOf("node3")).toBe(0);
   await free();
   expect(await roomOf("node3")).toBeGreaterThan(0);
+  await allServe();
+});
+
+test("a node whose disk is made full says so, and serves again afterwards", async () => {
+  const heal = await subject.impairDisk(3, { delayMs: 0, isFull: true });
+  await fetch(`${subject.nodes[0]?.url}/increment`, { method: "POST" });
+  await expect.poll(() => whyNotServing(subject.nodes[2]?.url ?? ""), slow).toContain("ENOSPC");
+  await heal();
   await allServe();
 });
 

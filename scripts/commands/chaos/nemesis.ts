@@ -4,6 +4,7 @@ import { reasonOf } from "../../lib/failure.ts";
 import { randomOf } from "../../lib/random.ts";
 import { becomes } from "../../lib/wait.ts";
 import type { Subject } from "../../testbed/subject.ts";
+import type { LongReadClient } from "./clients/longReadClient.ts";
 import type { Stage } from "./faults/fault.ts";
 import type { Recorder } from "./history.ts";
 import type { Watch } from "./observe/watch.ts";
@@ -40,6 +41,7 @@ export type NemesisOptions = {
   readonly wellness: Wellness;
   readonly recorder: Recorder;
   readonly write: (node: number) => void;
+  readonly longReads: LongReadClient;
   /** Called before each strike: restarted nodes show no entries from before their last snapshot. */
   readonly readLogs: () => Promise<void>;
   /** Called with each fault as it begins, and with null after the last one. */
@@ -116,7 +118,7 @@ async function strikeOnce(
 }
 
 function stageFor(options: NemesisOptions, { offset, seed, holdMs }: Planned): Stage {
-  const { subject, watch, write } = options;
+  const { subject, watch, write, longReads } = options;
   const leaderNow = () => (watch.leader() ?? watch.lastLeader()) + 1;
   const leader = leaderNow();
   return {
@@ -126,6 +128,7 @@ function stageFor(options: NemesisOptions, { offset, seed, holdMs }: Planned): S
     target: ((leader - 1 + offset) % subject.nodes.length) + 1,
     holdMs,
     write: (node) => write(node - 1),
+    longReads,
     leaderNow,
     untilLeads: async (node) =>
       void (await becomes(() => watch.leader() === node - 1, leadsWithinMs)),

@@ -9,6 +9,7 @@ import { incrementOnce, runClient } from "./clients/client.ts";
 import { type DeploymentClient, startDeploymentClient } from "./clients/deploymentClient.ts";
 import { runFlagClients } from "./clients/flagClients.ts";
 import { startJobClients } from "./clients/jobClients.ts";
+import { createLongReadClient, type LongReadClient } from "./clients/longReadClient.ts";
 import { startStoreClients } from "./clients/storeClients.ts";
 import { createRecorder, type Recorder } from "./history.ts";
 import type { Evidence, Final, FinalState } from "./judge/evidence.ts";
@@ -70,6 +71,7 @@ export async function run(options: RunOptions): Promise<Run> {
     nowNs: recorder.nowNs,
     signal: ending.signal,
   });
+  const longReads = createLongReadClient({ nodes, watchedRevision: store.watchedRevision });
   const flags = runFlagClients({
     nodes,
     pauseMs,
@@ -94,6 +96,7 @@ export async function run(options: RunOptions): Promise<Run> {
     recorder,
     watch,
     write: write.begin,
+    longReads,
     readLogs,
     deployment,
   });
@@ -116,6 +119,7 @@ export async function run(options: RunOptions): Promise<Run> {
     ...(await subject.evidence()),
     operations: recorder.operations,
     store: storeEvidence,
+    longReads: longReads.reads,
     flags: await flags,
     jobs: jobHistory,
     deployment: deploymentHistory,
@@ -151,6 +155,7 @@ type Watching = {
   readonly recorder: Recorder;
   readonly watch: Watch;
   readonly write: (node: number) => void;
+  readonly longReads: LongReadClient;
   readonly readLogs: () => Promise<void>;
   readonly deployment: DeploymentClient | null;
 };

@@ -9,6 +9,7 @@
 import { join } from "node:path";
 import { z } from "zod";
 import { host } from "../cluster/ports.ts";
+import { conditionFileOf, diskPreload, diskVariable } from "../diskFaults/conditions.ts";
 import { clockFileOf, clockPreload, clockVariable } from "../network/clocks.ts";
 import { aliasOf, linksIn, type Place, type PlacedNode } from "./place.ts";
 import { engineGroup, engineSocket } from "./workloads.ts";
@@ -51,6 +52,8 @@ export type ModelOptions = {
 const clocksTarget = "/chaos/clocks";
 /** With this ending, it is a module wherever it lies. */
 const preloadTarget = "/chaos/clock.mts";
+const conditionsTarget = "/chaos/disks";
+const diskPreloadTarget = "/chaos/disk.mts";
 const dataTarget = "/data";
 const chainPort = 8545;
 const nodePort = 8080;
@@ -137,8 +140,15 @@ function nodeService(service: Service, placed: PlacedNode, options: ModelOptions
     ...node,
     depends_on: needed,
     ...(group === null ? {} : { group_add: [group] }),
-    // The clock is loaded before the program's own file, which is the last argument.
-    command: node.command.toSpliced(-1, 0, "--import", preloadTarget),
+    // The preloads come before the program's own file, which is the last argument.
+    command: node.command.toSpliced(
+      -1,
+      0,
+      "--import",
+      preloadTarget,
+      "--import",
+      diskPreloadTarget,
+    ),
     environment: {
       ...node.environment,
       ...nodeEnvironment,
@@ -148,6 +158,7 @@ function nodeService(service: Service, placed: PlacedNode, options: ModelOptions
       ENDPOINT: placed.url,
       PEER_ENDPOINT: `${aliasOf(name)}:${peerPort}`,
       [clockVariable]: join(clocksTarget, clockFileOf(number)),
+      [diskVariable]: join(conditionsTarget, conditionFileOf(number)),
     },
     networks: { ...otherNetworks, ...Object.fromEntries(links) },
     volumes: [
@@ -156,6 +167,8 @@ function nodeService(service: Service, placed: PlacedNode, options: ModelOptions
       ...(group === null ? [] : [bind(engineSocket, engineSocket)]),
       { ...bind(clockPreload, preloadTarget), read_only: true },
       { ...bind(place.clocks, clocksTarget), read_only: true },
+      { ...bind(diskPreload, diskPreloadTarget), read_only: true },
+      { ...bind(place.diskConditions, conditionsTarget), read_only: true },
     ],
     ports: [published(placed.port, nodePort)],
   };

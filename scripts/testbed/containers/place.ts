@@ -11,6 +11,7 @@ export type Place = {
   readonly sockets: string;
   readonly contract: string;
   readonly clocks: string;
+  readonly diskConditions: string;
   readonly logs: string;
   /** node1 is the first. */
   readonly nodes: readonly PlacedNode[];
@@ -43,6 +44,7 @@ export function placeOf({ dataDir, nodeCount, basePort, sockets }: PlaceOptions)
     sockets,
     contract: within("contract"),
     clocks: within("clocks"),
+    diskConditions: within("disk-conditions"),
     logs: within("logs"),
     nodes: firstNumbers(nodeCount).map((number) => {
       const [name, port] = [nodeName(number), nodePortsOf(basePort, number).http];
@@ -54,8 +56,15 @@ export function placeOf({ dataDir, nodeCount, basePort, sockets }: PlaceOptions)
 
 /** Docker would make them itself, but as root. */
 export async function makeFolders(place: Place): Promise<void> {
-  const { chain, contract, clocks, logs, nodes } = place;
-  for (const folder of [chain, contract, clocks, logs, ...nodes.map(({ disk }) => disk)]) {
+  const { chain, contract, clocks, diskConditions, logs, nodes } = place;
+  for (const folder of [
+    chain,
+    contract,
+    clocks,
+    diskConditions,
+    logs,
+    ...nodes.map(({ disk }) => disk),
+  ]) {
     await makeFolder(folder);
   }
 }

@@ -7,6 +7,7 @@ import { reasonOf, StartError } from "../../lib/failure.ts";
 import { cloneName } from "../cluster/control/faults.ts";
 import { layoutOf, makeSocketDir, removeFarSockets } from "../cluster/layout.ts";
 import { host } from "../cluster/ports.ts";
+import { createDiskConditions } from "../diskFaults/conditions.ts";
 import { openSmallDisks, type SmallDisks } from "../disks.ts";
 import { createClocks } from "../network/clocks.ts";
 import type { NodeReports } from "../nodeLogs.ts";
@@ -133,7 +134,7 @@ async function startParts({ options, place, undoing, signal }: Starting): Promis
 async function subjectOf(parts: Parts): Promise<Omit<Subject, "stop">> {
   const { place, project, disks, rpcRoute, workloads } = parts;
   const lacks = new Map(containersLack);
-  if (disks.unfillable !== null) lacks.set("full-disk", disks.unfillable);
+  if (disks.unfillable !== null) lacks.set("mount", disks.unfillable);
   if (rpcRoute.lacking !== null) lacks.set("rpc", rpcRoute.lacking);
   const cloneReports: NodeReports[] = [];
   const cluster = await openCompose(project.name, () => undefined, {
@@ -157,6 +158,8 @@ async function subjectOf(parts: Parts): Promise<Omit<Subject, "stop">> {
     lacks,
     workloads,
     fillDisk: disks.fill,
+    impairDisk: createDiskConditions(place.diskConditions).impair,
+    diskFolder: (number) => place.nodes[number - 1]?.disk ?? "",
     onDelivery() {
       throw new Error(containersLack.get("shaping"));
     },

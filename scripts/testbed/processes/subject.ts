@@ -2,12 +2,14 @@
 import { existsSync, readFileSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
+import type { AdaptNode } from "../cluster/context.ts";
 import { cloneName } from "../cluster/control/faults.ts";
 import type { Cluster } from "../cluster/handle.ts";
 import { startCluster } from "../cluster/launch.ts";
 import { type Layout, layoutOf } from "../cluster/layout.ts";
 import { nodeName } from "../cluster/node.ts";
 import { firstNumbers } from "../cluster/ports.ts";
+import { createDiskConditions } from "../diskFaults/conditions.ts";
 import { openSmallDisks } from "../disks.ts";
 import { openLevers } from "../network/levers.ts";
 import { type NodeReports, readNodeLog } from "../nodeLogs.ts";
@@ -23,7 +25,11 @@ export async function startProcesses(
   const layout = layoutOf(join(dataDir, "cluster"));
   const numbers = firstNumbers(nodeCount);
   const levers = await openLevers(layout, report);
-  const disks = await openSmallDisks(numbers.map((number) => layout.nodeDir(nodeName(number))));
+  const diskFolder = (number: number) => layout.nodeDir(nodeName(number));
+  const disks = await openSmallDisks(numbers.map(diskFolder));
+  const conditions = createDiskConditions(layout.faultsDir);
+  const adaptNode: AdaptNode = (number, command) =>
+    levers.adaptNode(number, conditions.adapt(number, command));
   const end = async (cluster: Cluster | null, keepDisks: boolean) => {
     await cluster?.stop();
     await levers.close();
@@ -31,7 +37,7 @@ export async function startProcesses(
     await rm(layout.savedDir, { recursive: true, force: true });
   };
   const started = await startCluster(
-    { ...options, ...levers, dataDir: layout.dataDir },
+    { ...options, ...levers, adaptNode, dataDir: layout.dataDir },
     signal,
   ).catch(async (error: unknown) => {
     await end(null, false);
@@ -42,8 +48,10 @@ export async function startProcesses(
     cluster,
     nodes: started.nodes.map(({ name, url }) => ({ name, url })),
     workloads: null,
-    lacks: new Map(disks.unfillable === null ? [] : [["full-disk", disks.unfillable]]),
+    lacks: new Map(disks.unfillable === null ? [] : [["mount", disks.unfillable]]),
     fillDisk: disks.fill,
+    impairDisk: conditions.impair,
+    diskFolder,
     onDelivery: levers.onDelivery,
     async evidence() {
       const logs = numbers.flatMap((number) => nodeLogsOf(number, layout));

@@ -34,6 +34,8 @@ export type StoreClientOptions = {
 };
 
 export type StoreClients = {
+  /** The last revision that all watches have seen. */
+  watchedRevision(): number;
   /** Resolves once clients and leases have ended, and the watches have seen all of that. */
   settled(): Promise<StoreEvidence>;
 };
@@ -91,6 +93,7 @@ export function startStoreClients(options: StoreClientOptions): StoreClients {
     ),
   ];
   return {
+    watchedRevision: () => Math.min(...followers.map((follower) => follower.seen())),
     async settled() {
       await Promise.all(clients);
       let rest: Rest = { areLeasesOver: false, untold: null };

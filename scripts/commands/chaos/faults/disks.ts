@@ -1,7 +1,8 @@
 /** Faults of disks. */
 import { setTimeout as delay } from "node:timers/promises";
 import { whileStill } from "../../../testbed/breakable.ts";
-import { atFollowers, type Fault, never, numbersOf } from "./fault.ts";
+import { flipBit } from "../../../testbed/diskFaults/flipBit.ts";
+import { always, atFollowers, type Fault, never, numbersOf } from "./fault.ts";
 
 const oldDisk: Fault = {
   name: "old-disk",
@@ -47,10 +48,62 @@ const emptyDisk: Fault = {
   },
 };
 
+const flippedBit: Fault = {
+  name: "flipped-bit",
+  about: "kill -9 of a node, and a restart with one flipped bit in its log or snapshot",
+  needs: [],
+  nodesMin: 3,
+  targets: ["leader", "follower"],
+  holdMs: [300, 2_000],
+  writesGoOn: atFollowers,
+  async strike({ subject, target, random }) {
+    const { nodes } = subject.cluster;
+    await nodes.kill(target);
+    const heal = () => nodes.start(target);
+    try {
+      const detail = await flipBit(subject.diskFolder(target), random);
+      return { affected: [target], detail, heal };
+    } catch (error) {
+      await heal();
+      throw error;
+    }
+  },
+};
+
+const slowDisk: Fault = {
+  name: "slow-disk",
+  about: "each write to a node's disk takes 0.2 to 2 s",
+  needs: [],
+  nodesMin: 3,
+  targets: ["leader", "follower"],
+  holdMs: [3_000, 8_000],
+  writesGoOn: always,
+  async strike({ subject, target, random }) {
+    const delayMs = random.integer(200, 2_000);
+    const heal = await subject.impairDisk(target, { delayMs, isFull: false });
+    return { affected: [target], detail: `${delayMs} ms a write`, heal };
+  },
+};
+
 const fullDisk: Fault = {
   name: "full-disk",
-  about: "no room is left on a node's disk",
-  needs: ["full-disk"],
+  about: "each write to a node's disk fails for lack of space",
+  needs: [],
+  nodesMin: 3,
+  targets: ["leader", "follower"],
+  // A leader hands over after five seconds.
+  holdMs: [3_000, 9_000],
+  writesGoOn: always,
+  async strike({ subject, target }) {
+    const heal = await subject.impairDisk(target, { delayMs: 0, isFull: true });
+    return { affected: [target], heal };
+  },
+};
+
+const fullFileSystem: Fault = {
+  name: "full-filesystem",
+  about: "a node's file system is filled up, so that no file can grow (needs root)",
+  needs: ["mount"],
   nodesMin: 3,
   targets: ["leader", "follower"],
   holdMs: [2_000, 4_000],
@@ -91,4 +144,12 @@ const allOldDisks: Fault = {
   },
 };
 
-export const diskFaults: readonly Fault[] = [oldDisk, emptyDisk, fullDisk, allOldDisks];
+export const diskFaults: readonly Fault[] = [
+  oldDisk,
+  emptyDisk,
+  flippedBit,
+  slowDisk,
+  fullDisk,
+  fullFileSystem,
+  allOldDisks,
+];

@@ -3,6 +3,7 @@ import type { Random } from "../../../lib/random.ts";
 import type { LeverRequest } from "../../../testbed/cluster/control/words.ts";
 import { firstNumbers } from "../../../testbed/cluster/ports.ts";
 import type { Ability, Subject } from "../../../testbed/subject.ts";
+import type { LongReadClient } from "../clients/longReadClient.ts";
 
 /** Relative to the leader at the strike; `follower 1` is the node after the leader. */
 export type TargetKind = "leader" | "follower" | "all";
@@ -19,6 +20,7 @@ export type Stage = {
   readonly holdMs: number;
   /** Begins a write at that node and does not wait for its end. */
   readonly write: (node: number) => void;
+  readonly longReads: LongReadClient;
   /** Resolves once the nodes say that `node` leads, or after a few seconds. */
   readonly untilLeads: (node: number) => Promise<void>;
   /** The present leader; the last one if nobody leads. */

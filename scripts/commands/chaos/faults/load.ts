@@ -42,4 +42,25 @@ async function keepSending(
   }
 }
 
-export const loadFaults: readonly Fault[] = [largeCalls];
+const compaction: Fault = {
+  name: "compaction",
+  about: "the store is compacted past the revision at which clients are reading many keys",
+  needs: [],
+  nodesMin: 1,
+  targets: ["all"],
+  holdMs: [3_000, 6_000],
+  writesGoOn: always,
+  async strike({ longReads, random }) {
+    const end = new AbortController();
+    const reading = longReads.run(random, end.signal);
+    return {
+      affected: [],
+      async heal() {
+        end.abort();
+        await reading;
+      },
+    };
+  },
+};
+
+export const loadFaults: readonly Fault[] = [largeCalls, compaction];

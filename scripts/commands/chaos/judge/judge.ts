@@ -15,6 +15,7 @@ import {
   logsEqual,
   readsShowStates,
 } from "./logChecks.ts";
+import { checkLongReads } from "./longReads.ts";
 import { type Replay, replay } from "./replay.ts";
 import { wellAgain, writesPromised, writesWentOn } from "./serviceChecks.ts";
 import { leasesKept, transactionsFit, watchesTell } from "./storeChecks.ts";
@@ -62,6 +63,11 @@ export function judge(evidence: Evidence): Judgement {
       transactionsFit(store),
     ],
     ["watches tell each revision once", `${store.observed.size} revisions`, watchesTell(store)],
+    [
+      "reads at old revisions have all keys",
+      `${evidence.longReads.length} reads`,
+      checkLongReads(evidence.longReads),
+    ],
     ["leases keep their time, and end at once", `${store.leases.length} leases`, leasesKept(store)],
     [
       "a service's changes have one history",

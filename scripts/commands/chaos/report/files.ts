@@ -9,7 +9,7 @@ import { perSecond, recoveriesOf, serviceOf } from "./tally.ts";
 /** @returns what `report.json` holds */
 export function writeReport(folder: string, report: Report): object {
   const { evidence, samples, lengthNs, judgement, seed, nodes, notes } = report;
-  const { operations, store, jobs, entries, strikes, deployment, ...rest } = evidence;
+  const { operations, store, longReads, jobs, entries, strikes, deployment, ...rest } = evidence;
   const books = "unseen" in jobs.books ? null : jobs.books;
   const content = {
     verdict: verdictOf(judgement),
@@ -33,6 +33,7 @@ export function writeReport(folder: string, report: Report): object {
     transactions: store.operations,
     leases: store.leases,
     changes,
+    longReads,
     jobs: [...(books?.jobs.values() ?? [])],
     jobHistory: [...(books?.history ?? [])].map(([id, row]) => ({ id, ...row })),
     claims: jobs.claims,

@@ -123,13 +123,15 @@ test("a node has its own endpoints, agent, disk and clock", () => {
     DSTACK_SIMULATOR_ENDPOINT: "/cluster/sockets/node4/dstack.sock",
     RPC_URLS: "http://172.17.0.1:9/4",
     CHAOS_CLOCK: "/chaos/clocks/node4.clock",
+    CHAOS_DISK: "/chaos/disks/node4.disk",
     CHECKPOINT_MS: "500",
   });
   expect(ports).toMatchObject([{ host_ip: "127.0.0.1", published: "20003", target: 8080 }]);
   expect(mounts).toContainEqual(
     expect.objectContaining({ type: "bind", source: "/run/cluster/node4", target: "/data" }),
   );
-  expect(command).toEqual(["node", "--flag", "--import", "/chaos/clock.mts", "main.js"]);
+  const preloads = ["--import", "/chaos/clock.mts", "--import", "/chaos/disk.mts"];
+  expect(command).toEqual(["node", "--flag", ...preloads, "main.js"]);
 });
 
 test("without a proxy nodes speak to the chain themselves", () => {
@@ -164,7 +166,7 @@ test("everything runs as the host's user, on the host's folders, from images tha
     expect(each).not.toHaveProperty("build");
     for (const { type, source } of each.volumes) {
       expect(type).toBe("bind");
-      expect(source).toMatch(/^\/run\/|\/clockPreload\.ts$|^\/var\/run\/docker\.sock$/);
+      expect(source).toMatch(/^\/run\/|\/(?:clock|disk)Preload\.ts$|^\/var\/run\/docker\.sock$/);
     }
   }
 });

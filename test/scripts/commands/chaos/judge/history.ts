@@ -95,6 +95,7 @@ export const good: Evidence = {
     wrong: [],
     untold: null,
   },
+  longReads: [],
   flags: [],
   deployment: null,
   jobs: { created: [], claims: [], submissions: [], endings: [], books: emptyBooks },

@@ -9,7 +9,7 @@ const findingsOf = (evidence: Evidence) =>
 test("a run that shows one copy passes every check", () => {
   const { checks, findings, unknown } = judge(good);
   expect([...findings, ...unknown]).toEqual([]);
-  expect(checks).toHaveLength(18);
+  expect(checks).toHaveLength(19);
 });
 
 test("an acknowledged write that is in no log is lost", () => {
@@ -162,4 +162,19 @@ test("of many findings a few are told, and the rest is counted", () => {
   const found = findingsOf({ ...good, operations: [...good.operations, ...reads] });
   expect(found).toHaveLength(6);
   expect(found.at(-1)).toBe("reads show a state there was: and 4 more");
+});
+
+test("a read at an old revision may be refused, but must not lack keys", () => {
+  const read = { node: "node2", revision: 40, keyCount: 2_048 };
+  const longReads = [
+    { ...read, counts: [2_048, 2_048] },
+    { ...read, error: "11" },
+    { ...read, counts: [2_048, 1_920] },
+  ];
+  expect(judge({ ...good, longReads }).findings).toEqual([
+    {
+      check: "reads at old revisions have all keys",
+      text: "node2 returned 1920 of the 2048 keys at revision 40",
+    },
+  ]);
 });

@@ -1,0 +1,30 @@
+/** Damages one bit of a node's log or snapshot. */
+import { readdir, readFile, rm, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import type { Random } from "../../lib/random.ts";
+
+const journalFile = /^(?:\d+\.segment|snapshot)$/;
+const setAsideFile = /^(?:\d+\.segment|snapshot)\.damaged(?:\.\d+)?$/;
+
+/**
+ * The node must be down.
+ *
+ * @returns the file and position, for people
+ * @throws Error if the folder holds no log
+ */
+export async function flipBit(folder: string, random: Random): Promise<string> {
+  const names = (await readdir(folder)).sort();
+  // The node keeps the damaged files of earlier flips. In a long run they would fill its disk.
+  for (const name of names.filter((each) => setAsideFile.test(each))) await rm(join(folder, name));
+
+  const files = names.filter((name) => journalFile.test(name));
+  if (files.length === 0) throw new Error(`${folder} holds neither a segment nor a snapshot`);
+  const name = random.pick(files);
+  const bytes = await readFile(join(folder, name));
+  // A segment ends in zeros that hold nothing yet.
+  const lastUsed = bytes.findLastIndex((byte) => byte !== 0);
+  const offset = random.integer(0, lastUsed);
+  bytes.writeUInt8(bytes.readUInt8(offset) ^ (1 << random.integer(0, 7)), offset);
+  await writeFile(join(folder, name), bytes, { flag: "r+" });
+  return `byte ${offset} of ${name}`;
+}
