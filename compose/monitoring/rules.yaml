@@ -31,6 +31,31 @@ groups:
         annotations:
           summary: "Disks that have lost data and keep the cluster from starting: {{ $value }}"
           description: Bring back intact disks, or accept the loss with the ACCEPT_DATA_LOSS that /health names.
+      - alert: WritesStuck
+        # A leader that is in touch with a quorum can still lack a quorum of disks.
+        expr: >-
+          dstack_cluster_last_index > etcd_server_proposals_committed_total
+          and changes(etcd_server_proposals_committed_total[1m]) == 0
+          and etcd_server_is_leader == 1
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} leads, but commits nothing"
+          description: Too few members can write. Check /health at each for a failing disk or a rejoin that waits.
+      - alert: NodeUnhealthy
+        expr: dstack_cluster_healthy == 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} runs, but does not serve"
+          description: /health there says why. Restart no other member until it serves again.
+      - alert: WritesRefusedByAlarm
+        expr: max by (job) (dstack_cluster_raised_alarms) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: An operator has raised the alarm NOSPACE, so puts fail
+          description: "`etcdctl alarm disarm` ends it."
       - alert: LeaderChangesOften
         expr: max by (job) (increase(etcd_server_leader_changes_seen_total[15m])) >= 4
         for: 5m
@@ -58,12 +83,20 @@ groups:
 
   - name: machines
     rules:
+      - alert: DiskFailing
+        expr: dstack_cluster_disk_healthy == 0
+        for: 30s
+        labels: { severity: critical }
+        annotations:
+          summary: The disk of {{ $labels.instance }} is full, broken or hung
+          description: /health there has the error. Make room or replace the disk, and restart no other member until then.
       - alert: DiskSlow
         expr: histogram_quantile(0.99, rate(etcd_disk_wal_fsync_duration_seconds_bucket[5m])) > 0.5
         for: 10m
         labels: { severity: warning }
         annotations:
           summary: The disk of {{ $labels.instance }} takes {{ $value | humanizeDuration }} to sync
+          description: Writes are this slow whenever a quorum needs this member. Stop other load on the disk, or replace it.
       - alert: MembersFarApart
         expr: histogram_quantile(0.99, rate(etcd_network_peer_round_trip_time_seconds_bucket[5m])) > 0.15
         for: 10m
@@ -84,6 +117,12 @@ groups:
         annotations:
           summary: The store at {{ $labels.instance }} is at {{ $value | humanizePercentage }} of its quota
           description: Beyond it writes are refused (NOSPACE). Delete keys, or give the nodes more memory.
+      - alert: StoreFull
+        expr: etcd_mvcc_db_total_size_in_use_in_bytes > etcd_server_quota_backend_bytes and etcd_server_is_leader == 1
+        labels: { severity: critical }
+        annotations:
+          summary: The store at the leader {{ $labels.instance }} is full, so puts fail
+          description: Delete keys, or give the nodes more memory. Puts then work again by themselves.
       - alert: FilesRunOut
         expr: process_open_fds / process_max_fds > 0.8
         for: 5m
@@ -121,6 +160,13 @@ groups:
         annotations:
           summary: The wallet of {{ $labels.instance }} pays for {{ $value }} more changes of leader
           description: Send money to `node.wallet` in its /status.
+      - alert: WalletEmpty
+        expr: dstack_cluster_wallet_leader_changes < 1
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: The wallet of {{ $labels.instance }} cannot pay for a change of leader
+          description: Send money to `node.wallet` in its /status. If all wallets are empty, writes stop with the leader.
       - alert: AnchorOld
         # Only where there are anchors. A quiet log goes on by a few entries without one.
         expr: >-

@@ -58,3 +58,68 @@ tests:
             exp_annotations:
               summary: The store at node1 is at 81% of its quota
               description: Beyond it writes are refused (NOSPACE). Delete keys, or give the nodes more memory.
+  # node1 leads. Its disk fails after five minutes, and so do its commits. node2 is idle and healthy.
+  - interval: 15s
+    input_series:
+      - { series: 'etcd_server_is_leader{job="c",instance="node1"}', values: "1x60" }
+      - { series: 'etcd_server_is_leader{job="c",instance="node2"}', values: "0x60" }
+      - { series: 'dstack_cluster_last_index{job="c",instance="node1"}', values: "2+1x19 30x40" }
+      - { series: 'etcd_server_proposals_committed_total{job="c",instance="node1"}', values: "1+1x19 20x40" }
+      - { series: 'dstack_cluster_last_index{job="c",instance="node2"}', values: "20x60" }
+      - { series: 'etcd_server_proposals_committed_total{job="c",instance="node2"}', values: "20x60" }
+      - { series: 'dstack_cluster_disk_healthy{job="c",instance="node1"}', values: "1x19 0x40" }
+      - { series: 'dstack_cluster_disk_healthy{job="c",instance="node2"}', values: "1x60" }
+      - { series: 'dstack_cluster_healthy{job="c",instance="node1"}', values: "1x19 0x40" }
+      - { series: 'dstack_cluster_raised_alarms{job="c",instance="node1"}', values: "0x19 1x40" }
+      - { series: 'dstack_cluster_wallet_leader_changes{job="c",instance="node1"}', values: "1x19 0x40" }
+      - { series: 'etcd_mvcc_db_total_size_in_use_in_bytes{job="c",instance="node1"}', values: "99x19 101x40" }
+      - { series: 'etcd_server_quota_backend_bytes{job="c",instance="node1"}', values: "100x60" }
+    alert_rule_test:
+      - { eval_time: 4m, alertname: WritesStuck, exp_alerts: [] }
+      - eval_time: 11m
+        alertname: WritesStuck
+        exp_alerts:
+          - exp_labels: { severity: critical, job: c, instance: node1 }
+            exp_annotations:
+              summary: "node1 leads, but commits nothing"
+              description: Too few members can write. Check /health at each for a failing disk or a rejoin that waits.
+      - { eval_time: 4m, alertname: DiskFailing, exp_alerts: [] }
+      - eval_time: 11m
+        alertname: DiskFailing
+        exp_alerts:
+          - exp_labels: { severity: critical, job: c, instance: node1 }
+            exp_annotations:
+              summary: The disk of node1 is full, broken or hung
+              description: /health there has the error. Make room or replace the disk, and restart no other member until then.
+      - { eval_time: 4m, alertname: NodeUnhealthy, exp_alerts: [] }
+      - eval_time: 11m
+        alertname: NodeUnhealthy
+        exp_alerts:
+          - exp_labels: { severity: warning, job: c, instance: node1 }
+            exp_annotations:
+              summary: "node1 runs, but does not serve"
+              description: /health there says why. Restart no other member until it serves again.
+      - { eval_time: 4m, alertname: WritesRefusedByAlarm, exp_alerts: [] }
+      - eval_time: 11m
+        alertname: WritesRefusedByAlarm
+        exp_alerts:
+          - exp_labels: { severity: critical, job: c }
+            exp_annotations:
+              summary: An operator has raised the alarm NOSPACE, so puts fail
+              description: "`etcdctl alarm disarm` ends it."
+      - { eval_time: 4m, alertname: WalletEmpty, exp_alerts: [] }
+      - eval_time: 11m
+        alertname: WalletEmpty
+        exp_alerts:
+          - exp_labels: { severity: critical, job: c, instance: node1 }
+            exp_annotations:
+              summary: The wallet of node1 cannot pay for a change of leader
+              description: Send money to `node.wallet` in its /status. If all wallets are empty, writes stop with the leader.
+      - { eval_time: 4m, alertname: StoreFull, exp_alerts: [] }
+      - eval_time: 11m
+        alertname: StoreFull
+        exp_alerts:
+          - exp_labels: { severity: critical, job: c, instance: node1 }
+            exp_annotations:
+              summary: The store at the leader node1 is full, so puts fail
+              description: Delete keys, or give the nodes more memory. Puts then work again by themselves.
