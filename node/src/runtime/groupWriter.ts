@@ -63,11 +63,10 @@ export function createGroupWriter(
       return;
     }
     const after = snapshot.at.index;
-    gathering.writes = [
-      ...lastPromise(gathering.writes),
+    gathering.writes = replaceLog(gathering.writes, [
       { kind: "install", snapshot },
       { kind: "entries", after, entries: between(log, after, log.last.index) },
-    ];
+    ]);
   }
 
   return {
@@ -84,9 +83,8 @@ export function createGroupWriter(
         lastHash: log.last.hash,
       };
       gathering ??= { writes: [], sends: [], persisted };
-      // An installed snapshot replaces the whole log.
-      if (first?.kind === "install") gathering.writes = lastPromise(gathering.writes);
-      gathering.writes.push(...writes);
+      if (first?.kind === "install") gathering.writes = replaceLog(gathering.writes, writes);
+      else gathering.writes.push(...writes);
       gathering.persisted = persisted;
     },
     send(effect) {
@@ -105,6 +103,12 @@ export function createGroupWriter(
   };
 }
 
-function lastPromise(writes: readonly Write[]): Write[] {
-  return writes.filter(({ kind }) => kind === "promise").slice(-1);
+/**
+ * Drops the waiting writes to the log. The mark of a damaged disk is still removed only after the log is durable.
+ *
+ * @param replacement begins with an `install`
+ */
+function replaceLog(waiting: readonly Write[], replacement: readonly Write[]): Write[] {
+  const lastOf = (wanted: Write["kind"]) => waiting.filter(({ kind }) => kind === wanted).slice(-1);
+  return [...lastOf("promise"), ...replacement, ...lastOf("clear-damage")];
 }

@@ -80,6 +80,14 @@ test("only the newest of the leader's snapshots waits", async () => {
   expect(groups.flat().map(({ kind }) => kind)).toEqual(["entries", "install"]);
 });
 
+test("a damaged disk's mark is still removed, after the snapshot that replaces the waiting entries", async () => {
+  const { persist, release, groups } = await stalledWriter();
+  persist([ofEntries(1, 90), { kind: "clear-damage" }], 0, 90);
+  persist([{ kind: "snapshot", snapshot: snapshotOf(80), keepAfter: 70 }], 70, 90);
+  await release(90);
+  expect(groups[1]?.map(({ kind }) => kind)).toEqual(["install", "entries", "clear-damage"]);
+});
+
 test("only the newest messages wait", async () => {
   const { writer, release, sent } = await stalledWriter();
   const count = 3 * heldSendsMax;
