@@ -256,6 +256,8 @@ export type Service = {
   query<Value>(consistency: Consistency, query: Query<Value>): Promise<Value>;
   /** Whether any call has waited for a leader since then, by `performance.now()`. */
   readonly wasLeaderlessSince?: (sinceMs: number) => boolean;
+  /** Whether this member has been without a leader for longer than an election should take. */
+  isLeaderLost(): boolean;
   status(): NodeStatus;
   /** The part of the status that every answer of etcd's API carries. It is cheap to ask for. */
   position(): NodePosition;

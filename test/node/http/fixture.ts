@@ -163,6 +163,7 @@ export function fixture(overrides: Partial<Service> = {}): Fixture {
       const answer = withCallFaults(query);
       return service.store.read(consistency, (...store) => answer(...store, seen));
     },
+    isLeaderLost: () => false,
     status: () => status,
     position: () => ({
       contract: status.chain.contract,

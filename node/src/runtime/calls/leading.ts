@@ -63,6 +63,14 @@ export function serving(replica: Replica): Serving | null {
   return { ...leader, term, mandate, isSelf: false };
 }
 
+/** Whether a quorum has confirmed the serving leader within one suspicion time, as far as this replica has heard. */
+export function hasConfirmedLeader(replica: Replica): boolean {
+  const { leadership, following, awakeMs, setup } = replica;
+  const confirmedMs = leads(replica) ? leadership?.quorumAwakeMs : following?.heardAwakeMs;
+  if (confirmedMs === undefined || servingLeader(replica) === null) return false;
+  return awakeMs - confirmedMs <= setup.suspectAfterMs;
+}
+
 /**
  * True if this replica is not waiting for a decision of the contract, such as a leader, a mandate or its own return.
  */

@@ -1,0 +1,42 @@
+/**
+ * Calls with the metadata `hasleader: true`, which etcd's clients send for `WithRequireLeader`. A member that has lost
+ * its leader refuses them, and ends their streams, so that the client can go to another member.
+ */
+import { EtcdError } from "../../commands/etcd/errors.ts";
+import type { Service } from "../../runtime/service.ts";
+
+type End = (error: EtcdError) => void;
+/** All streams of a member share one timer. */
+type Monitor = { readonly streams: Set<End>; readonly timer: NodeJS.Timeout };
+
+const monitors = new WeakMap<Service, Monitor>();
+const checkEveryMs = 250;
+
+/** @param value of the metadata `hasleader`. As in etcd, only this spelling counts. */
+export function requiresLeader(value: unknown): boolean {
+  return value === "true";
+}
+
+/** Calls `end` once, when the member has lost its leader, unless `signal` aborts before. */
+export function endOnLeaderLoss(service: Service, signal: AbortSignal, end: End): void {
+  if (signal.aborted) return;
+  const { streams } = monitors.get(service) ?? startMonitor(service);
+  streams.add(end);
+  signal.addEventListener("abort", () => streams.delete(end));
+}
+
+function startMonitor(service: Service): Monitor {
+  const streams = new Set<End>();
+
+  function check(): void {
+    if (streams.size > 0 && !service.isLeaderLost()) return;
+    clearInterval(monitor.timer);
+    monitors.delete(service);
+    const error = new EtcdError("noLeader");
+    for (const end of streams) end(error);
+  }
+
+  const monitor = { streams, timer: setInterval(check, checkEveryMs).unref() };
+  monitors.set(service, monitor);
+  return monitor;
+}

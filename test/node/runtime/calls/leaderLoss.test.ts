@@ -1,0 +1,63 @@
+import { expect, test } from "vitest";
+import { mandate, term } from "../../../../node/src/consensus/state/ids.ts";
+import type { Replica } from "../../../../node/src/consensus/state/replica.ts";
+import { trackLeaderLoss } from "../../../../node/src/runtime/calls/leaderLoss.ts";
+import { a, b, c } from "../../consensus/boots.ts";
+import { registered, rosterOfBoots, viewOf } from "../../consensus/support.ts";
+
+const started = registered(b, viewOf(rosterOfBoots([a, b, c]), 1, a), [a, c]);
+const { suspectAfterMs } = started.setup;
+
+/** Member b, which has just heard its leader. */
+function follower() {
+  const following = {
+    term: term(1),
+    mandate: mandate(1),
+    leader: a,
+    active: true,
+    goesOn: false,
+    heardMs: 0,
+    heardAwakeMs: 0,
+    rejoinAskedMs: 0,
+    rollback: null,
+  };
+  let replica: Replica = { ...started, awakeMs: 0, following };
+  const { sweep, isLost } = trackLeaderLoss(() => replica);
+  return {
+    isLost,
+    pass(suspicionTimes: number): void {
+      for (let tenths = 0; tenths < suspicionTimes * 10; tenths += 1) {
+        replica = { ...replica, awakeMs: replica.awakeMs + suspectAfterMs / 10 };
+        sweep();
+      }
+    },
+    hearLeader(): void {
+      replica = { ...replica, following: { ...following, heardAwakeMs: replica.awakeMs } };
+    },
+    awaitChain(): void {
+      replica = { ...replica, suspicion: { ...replica.suspicion, quorumMs: 0 } };
+    },
+  };
+}
+
+test("a leader is lost three suspicion times after it became suspect, until one is heard", () => {
+  const { isLost, pass, hearLeader } = follower();
+  for (const _ of ["first outage", "second outage"]) {
+    pass(3.5);
+    expect(isLost()).toBe(false);
+    pass(1);
+    expect(isLost()).toBe(true);
+    hearLeader();
+    expect(isLost()).toBe(false);
+  }
+});
+
+test("an election that waits for the chain has thirty suspicion times", () => {
+  const { isLost, pass, awaitChain } = follower();
+  pass(1);
+  awaitChain();
+  pass(29);
+  expect(isLost()).toBe(false);
+  pass(2);
+  expect(isLost()).toBe(true);
+});
