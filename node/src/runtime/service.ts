@@ -258,6 +258,8 @@ export type Service = {
   readonly wasLeaderlessSince?: (sinceMs: number) => boolean;
   /** Whether this member has been without a leader for longer than an election should take. */
   isLeaderLost(): boolean;
+  /** See `ReadPoint`. */
+  stateAgeMs(): number | null;
   status(): NodeStatus;
   /** The part of the status that every answer of etcd's API carries. It is cheap to ask for. */
   position(): NodePosition;

@@ -164,6 +164,7 @@ export function fixture(overrides: Partial<Service> = {}): Fixture {
       return service.store.read(consistency, (...store) => answer(...store, seen));
     },
     isLeaderLost: () => false,
+    stateAgeMs: () => 0,
     status: () => status,
     position: () => ({
       contract: status.chain.contract,

@@ -90,7 +90,7 @@ async function queryLocally(
     term: term ?? 0,
     index: appliedIndex ?? 0,
     consistency: "local" as const,
-    ageMs: findLeaderAgeMs(service),
+    ageMs: service.stateAgeMs(),
   };
   const chain = () => service.at(definition).chain;
   const { status, value } = await service.store.read("local", (store, at, lookup) => {

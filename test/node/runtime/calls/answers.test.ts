@@ -6,6 +6,7 @@ import { boot, type Replica } from "../../../../node/src/consensus/state/replica
 import { createService } from "../../../../node/src/runtime/calls/answers.ts";
 import { CallError, createCalls } from "../../../../node/src/runtime/calls/calls.ts";
 import { createForwarded, type Forwarded } from "../../../../node/src/runtime/calls/forwarded.ts";
+import { trackStateAge } from "../../../../node/src/runtime/calls/stateAge.ts";
 import type { Member } from "../../../../node/src/runtime/member.ts";
 import { newNodeState } from "../../../../node/src/runtime/nodeState.ts";
 import type { PeerResponse, Peers } from "../../../../node/src/runtime/ports.ts";
@@ -57,6 +58,7 @@ function serviceAt(
     peers: () => ({ request }) as Peers,
     stepDown,
     isCaughtUp: () => replica.status === "normal",
+    stateAge: trackStateAge({ replica: () => replica, nowMs, catchUp: () => expect.unreachable() }),
     ...overrides,
   };
   const self = { bootKey: b.bootKey, endpoint: "http://b", version: "0", startedMs: 0 };
@@ -225,4 +227,19 @@ test("a member that has rejoined answers nothing from its own state until it has
   await expect(service.store.copy()).rejects.toMatchObject({ fault });
   expect(() => service.store.subscribe(() => undefined)).toThrow(reason);
   expect(() => service.store.size()).toThrow(reason);
+});
+
+test("a local read is as old as the last linearizable read, at a leader as at a follower", async () => {
+  function serviceOf(replica: Replica): Service {
+    let clockMs = -29_000;
+    const catchUp = () => expect.unreachable();
+    const stateAge = trackStateAge({ replica: () => replica, nowMs: () => clockMs, catchUp });
+    clockMs = nowMs();
+    return serviceAt(async () => readIndex, undefined, replica, undefined, { stateAge });
+  }
+  const [leader, follower] = [serviceOf(activeLeader()), serviceOf(followerOfA())];
+  expect(await leader.query("local", count)).toMatchObject({ ageMs: 30_000 });
+  expect(await follower.query("local", count)).toMatchObject({ ageMs: 30_000 });
+  await follower.query("linearizable", count);
+  expect(await follower.query("local", count)).toMatchObject({ ageMs: 0 });
 });

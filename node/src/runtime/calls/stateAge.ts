@@ -1,0 +1,78 @@
+/**
+ * Measures how old this member's state may be: every write that was acknowledged longer ago is applied here.
+ *
+ * Heartbeats cannot show that. They may be repeated or delayed, their sender may have lost its quorum, and their
+ * receiver may be far behind. A linearizable read can: once it succeeds, the state includes everything that was
+ * committed when it began. So the age counts from the start of the last such read, and the member makes one of its own
+ * when clients make none.
+ */
+import type { Replica } from "../../consensus/state/replica.ts";
+import type { Member } from "../member.ts";
+import type { ReadIndex } from "./calls.ts";
+import { hasConfirmedLeader, leads, reachableLeader } from "./leading.ts";
+
+export type StateAge = {
+  /** In milliseconds. Only valid for a boot that has caught up. */
+  ageMs(): number;
+  /** Call this when a linearizable read that began at `sinceMs` may be answered. */
+  confirm(sinceMs: number): void;
+  /** Call this several times a second. */
+  sweep(): void;
+};
+
+export type StateAgeOptions = {
+  readonly replica: () => Replica;
+  readonly nowMs: () => number;
+  /** Resolves once everything that was committed at the time of the call is applied here. */
+  readonly catchUp: () => Promise<void>;
+};
+
+export function trackStateAge({ replica, nowMs, catchUp }: StateAgeOptions): StateAge {
+  // A boot that has caught up has applied an entry that was committed after its start.
+  let confirmedMs = nowMs();
+  let probedMs = Number.NEGATIVE_INFINITY;
+  /** While clients ask for the age, it is kept lower. */
+  let isAsked = false;
+
+  function confirm(sinceMs: number): void {
+    confirmedMs = Math.max(confirmedMs, sinceMs);
+  }
+
+  return {
+    ageMs() {
+      isAsked = true;
+      return Math.round(nowMs() - confirmedMs);
+    },
+    confirm,
+    sweep() {
+      const [current, sinceMs] = [replica(), nowMs()];
+      const { heartbeatMs, suspectAfterMs } = current.setup;
+      const everyMs = isAsked ? heartbeatMs : suspectAfterMs;
+      if (sinceMs - Math.max(confirmedMs, probedMs) < everyMs) return;
+      if (current.status !== "normal" || !hasConfirmedLeader(current)) return;
+      probedMs = sinceMs;
+      isAsked = false;
+      // After a failure the age keeps growing, which is all that clients need to know.
+      catchUp().then(
+        () => confirm(sinceMs),
+        () => undefined,
+      );
+    },
+  };
+}
+
+type Parts = Pick<Member, "runner" | "calls" | "peers">;
+
+/** A member's own linearizable read. It does not wait for a leader. @throws by its promise, if it fails */
+export async function probeLeader(parts: Parts, msMax: number): Promise<void> {
+  const { index } = await fetchReadIndex(parts, msMax);
+  await parts.calls.applied(index);
+}
+
+async function fetchReadIndex({ runner, calls, peers }: Parts, msMax: number): Promise<ReadIndex> {
+  if (leads(runner.replica())) return calls.read(runner.read);
+  const leader = reachableLeader(runner.replica());
+  const response = leader && (await peers()?.request(leader, { kind: "read-index" }, msMax));
+  if (response?.kind !== "read-index") throw new Error("no leader has confirmed the read");
+  return response;
+}
