@@ -133,6 +133,7 @@ function layingTransaction(store: Store, place: Place, note: Note): Transaction 
     visitInSteps: notInFormerLogs,
     compact: () => undefined,
     leaseTimes: timeless,
+    formerTerm: null,
     lookup: () => null,
     caller: null,
     rights: everything,

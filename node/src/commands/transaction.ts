@@ -58,6 +58,8 @@ export type Transaction = {
   ): Steps<void>;
   compact(revision: number): void;
   readonly leaseTimes: LeaseTimes;
+  /** The last earlier term that may have a command in the log; null if there is none, or it is not known. */
+  readonly formerTerm: Term | null;
   /** Reads the system's keys. */
   readonly lookup: Lookup;
   /** The user's name; null if not signed in. */
@@ -70,14 +72,23 @@ export type Transaction = {
   undo(): Steps<void>;
 };
 
-/** The time left on leases, which only the leader knows. All times are in seconds. */
+/** The time left on leases, as the leader counts it. */
 export type LeaseTimes = {
-  /** Starts the lease's time again. */
+  /** Call this before each command. Times that were counted in earlier terms are forgotten. */
+  enterTerm(term: Term): void;
+  /** Starts the lease's time again. @param ttl in seconds */
   renew(lease: Bytes, ttl: number): void;
-  /** null if nobody counts the time. */
+  /** In seconds, rounded up; null if nobody counts the time. */
   remaining(lease: Bytes): number | null;
+  /** The current lease time (leaseCheckpoints.ts). The first call of a term starts it at `storedMs`. */
+  leaseTimeMs(storedMs: number): number;
 };
-export const timeless: LeaseTimes = { renew: () => undefined, remaining: () => null };
+export const timeless: LeaseTimes = {
+  enterTerm: () => undefined,
+  renew: () => undefined,
+  remaining: () => null,
+  leaseTimeMs: (storedMs) => storedMs,
+};
 
 /** Returns 16 random bytes, with one character per byte. */
 export type MakeSalt = () => Bytes;
@@ -87,6 +98,7 @@ export type TransactionOptions = {
   readonly writes: Write[];
   readonly makeSalt: MakeSalt;
   readonly leaseTimes: LeaseTimes;
+  readonly formerTerm: Term | null;
   readonly caller: string | null;
   readonly outside: Outside;
   /** Maximum memory for the store in bytes. Beyond it no client's key can be written. */
@@ -98,7 +110,16 @@ export type TransactionOptions = {
 export function beginTransaction(
   store: Store,
   place: Place,
-  { writes, makeSalt, leaseTimes, caller, outside, quotaBytes, guarded }: TransactionOptions,
+  {
+    writes,
+    makeSalt,
+    leaseTimes,
+    formerTerm,
+    caller,
+    outside,
+    quotaBytes,
+    guarded,
+  }: TransactionOptions,
 ): Transaction {
   const before = momentOf(store);
   const newest = Number.POSITIVE_INFINITY;
@@ -177,6 +198,7 @@ export function beginTransaction(
     deleteInSteps,
     compact: (revision) => write({ kind: "compact", revision }),
     leaseTimes,
+    formerTerm,
     lookup,
     caller,
     rights: rightsOf(lookup, caller),

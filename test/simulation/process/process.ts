@@ -11,7 +11,7 @@ import type { Entry } from "../../../node/src/consensus/state/entry.ts";
 import type { Boot, Hash } from "../../../node/src/consensus/state/ids.ts";
 import type { Replica, Step } from "../../../node/src/consensus/state/replica.ts";
 import { step } from "../../../node/src/consensus/step.ts";
-import { serving } from "../../../node/src/runtime/calls/leading.ts";
+import { hasAppliedTermStart, serving } from "../../../node/src/runtime/calls/leading.ts";
 import { createVersionRaiser } from "../../../node/src/runtime/state/clusterVersion.ts";
 import { createLeaseClock } from "../../../node/src/runtime/state/leaseClock.ts";
 import type { Random } from "../../../scripts/lib/random.ts";
@@ -105,7 +105,10 @@ export function createProcess(options: ProcessOptions): Process {
       process.input({ kind: "propose", wallMs: 0, commands: [{ ticket, payload }] });
     },
   };
-  const leaseClock = createLeaseClock(sweeping);
+  const leaseClock = createLeaseClock({
+    ...sweeping,
+    isTermApplied: () => hasAppliedTermStart(running.replica, applied.index()),
+  });
   const versions = createVersionRaiser({ ...sweeping, replica: () => running.replica });
   const applied = createApplied(replica, leaseClock);
   const running: Running = {

@@ -20,6 +20,11 @@ export function isBetweenTerms({ leadership, awakeMs, setup }: Replica): boolean
   return awakeMs - leadership.quorumAwakeMs <= setup.suspectAfterMs;
 }
 
+/** Whether this replica leads, and its state includes the entries of all earlier terms. */
+export function hasAppliedTermStart({ leadership }: Replica, appliedIndex: number): boolean {
+  return leadership?.stage === "active" && appliedIndex >= leadership.startIndex;
+}
+
 /** The member that receives calls; null while no serving leader is known. */
 export function servingLeader(replica: Replica | null): MemberId | null {
   if (replica === null) return null;

@@ -21,6 +21,7 @@ function putOnLease(rights: Rights): number {
     writes: [],
     makeSalt: () => bytesOf("s".repeat(16)),
     leaseTimes: timeless,
+    formerTerm: null,
     caller: null,
     outside: {},
     quotaBytes: Number.POSITIVE_INFINITY,

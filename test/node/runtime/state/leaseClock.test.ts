@@ -37,6 +37,7 @@ function leader() {
     replicated: () => ({
       read: (read) => read(machine.store(), machine.committed(), lookupIn(machine.store(), 1e9)),
     }),
+    isTermApplied: () => true,
     nowMs: () => seconds * 1_000,
     propose: (request) => void asked.push(request),
   });

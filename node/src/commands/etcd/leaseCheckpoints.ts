@@ -1,0 +1,98 @@
+/**
+ * Keeps the remaining time of long leases in the store, so that the next leader continues where the last one stopped.
+ *
+ * "Lease time" is the sum of the times that leaders have counted on their monotonic clocks. It stands still between
+ * two leaders, so it never runs faster than real time, and no wall clock affects it. The store holds one checkpoint of
+ * it, and for each long lease the lease time of its last grant or renewal. An idle lease therefore costs no writes.
+ *
+ * A leader of an earlier release renews leases without recording that. So a new leader uses the records only if the
+ * checkpoint is from the term of the last command. Otherwise all leases count as renewed now.
+ */
+import { type Bytes, bytesOf, only } from "../../store/bytes.ts";
+import type { Transaction } from "../transaction.ts";
+import type { Lookup } from "./rights.ts";
+
+/** A change of leader adds up to this much to a long lease, beside the time without a leader. */
+export const checkpointEveryMs = 5_000;
+/** In seconds. A shorter lease gets its full time from each new leader. */
+const longTtlMin = 60;
+
+/** Holds the three numbers of a `LeaseCheckpoint`, with spaces between them. */
+const checkpointKey = bytesOf("lease/checkpoint");
+const renewalPrefix = "lease/renewed/";
+
+export type LeaseCheckpoint = {
+  /** The term of the leader that wrote it. */
+  readonly term: number;
+  readonly leaseTimeMs: number;
+  /** The lease time at which all leases count as renewed. */
+  readonly allRenewedMs: number;
+};
+
+/** @param ttl in seconds */
+export function isLong(ttl: number): boolean {
+  return ttl >= longTtlMin;
+}
+
+export function readCheckpoint(lookup: Lookup): LeaseCheckpoint | null {
+  const stored = lookup(checkpointKey);
+  if (stored === null) return null;
+  const [term = 0, leaseTimeMs = 0, allRenewedMs = 0] = stored.split(" ").map(Number);
+  return { term, leaseTimeMs, allRenewedMs };
+}
+
+/** Writes a checkpoint if the last one is old, or from another term. @returns the checkpoint as of now */
+export function updateCheckpoint(transaction: Transaction): LeaseCheckpoint {
+  const { lookup, leaseTimes, place, formerTerm } = transaction;
+  const { term } = place;
+  const stored = readCheckpoint(lookup);
+  const leaseTimeMs = leaseTimes.leaseTimeMs(stored?.leaseTimeMs ?? 0);
+  const hasAllRenewals = stored !== null && (stored.term === term || stored.term === formerTerm);
+  const allRenewedMs = hasAllRenewals ? stored.allRenewedMs : leaseTimeMs;
+  if (isCheckpointDue(stored, { term, leaseTimeMs })) {
+    transaction.put("system", checkpointKey, bytesOf(`${term} ${leaseTimeMs} ${allRenewedMs}`));
+  }
+  return { term, leaseTimeMs, allRenewedMs };
+}
+
+export function isCheckpointDue(
+  stored: LeaseCheckpoint | null,
+  now: Pick<LeaseCheckpoint, "term" | "leaseTimeMs">,
+): boolean {
+  return stored?.term !== now.term || now.leaseTimeMs - stored.leaseTimeMs >= checkpointEveryMs;
+}
+
+/** The stored time may be later than the renewal, but never earlier. Renewals within one second share a write. */
+export function recordRenewal(transaction: Transaction, lease: Bytes): void {
+  const { leaseTimeMs } = updateCheckpoint(transaction);
+  if (leaseTimeMs < readRenewal(transaction.lookup, lease)) return;
+  const renewedMs = (Math.floor(leaseTimeMs / 1_000) + 1) * 1_000;
+  transaction.put("system", renewalKeyOf(lease), bytesOf(String(renewedMs)));
+}
+
+export function forgetRenewal(transaction: Transaction, lease: Bytes): void {
+  transaction.delete("system", only(renewalKeyOf(lease)));
+}
+
+/**
+ * The time that a long lease has left according to the store.
+ *
+ * @param now a checkpoint of the current term, with the current lease time
+ */
+export function readRemainingMs(
+  lookup: Lookup,
+  { lease, ttl }: { readonly lease: Bytes; readonly ttl: number },
+  now: LeaseCheckpoint,
+): number {
+  const renewedMs = Math.max(readRenewal(lookup, lease), now.allRenewedMs);
+  const passedMs = Math.max(0, now.leaseTimeMs - renewedMs);
+  return Math.max(0, ttl * 1_000 - passedMs);
+}
+
+function readRenewal(lookup: Lookup, lease: Bytes): number {
+  return Number(lookup(renewalKeyOf(lease)) ?? 0);
+}
+
+function renewalKeyOf(lease: Bytes): Bytes {
+  return bytesOf(renewalPrefix + lease);
+}
