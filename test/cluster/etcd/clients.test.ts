@@ -125,6 +125,43 @@ test("a watch sees each change once, in order, also after its member and the lea
   expect(new Set(seen).size).toBe(written);
 });
 
+/** @returns null unless the member answers with success */
+async function post<Answer>(position: number, path: string, body: object): Promise<Answer | null> {
+  const request = { method: "POST", body: JSON.stringify(body) };
+  const response = await fetch(`${urls()[position]}/v3/${path}`, request).catch(() => null);
+  return response?.ok ? ((await response.json()) as Answer) : null;
+}
+
+test("after the leader restarts, it answers from no earlier state, and a long lease keeps its time", async () => {
+  type Headed = { readonly header: { readonly revision: string } };
+  const leader = await leaderPosition(cluster);
+  const lease = { ID: 3_600, TTL: 3_600 };
+  const remaining = async () =>
+    Number((await post<{ TTL: string }>(leader, "lease/timetolive", lease))?.TTL);
+  await post(leader, "lease/grant", lease);
+  const success = Array.from({ length: 128 }, (_, at) => ({
+    request_put: { key: btoa(`restart/${at}`) },
+  }));
+  for (let count = 0; count < 300; count += 1) await post(leader, "kv/txn", { success });
+  // By then the leader has written a checkpoint of the time.
+  await expect.poll(remaining, patience).toBeLessThan(lease.TTL - 7);
+  const read = { key: btoa("restart/0"), serializable: true };
+  const before = (await post<Headed>(leader, "kv/range", read)) ?? expect.fail("expected a read");
+
+  await cluster.kill(leader, "SIGKILL");
+  await cluster.restart(leader);
+  const revisions: number[] = [];
+  const readRevision = async () => {
+    const answer = await post<Headed>(leader, "kv/range", read);
+    return answer === null ? 0 : revisions.push(Number(answer.header.revision));
+  };
+  await expect.poll(readRevision, { ...patience, interval: 5 }).toBe(1);
+  expect(revisions[0]).toBeGreaterThanOrEqual(Number(before.header.revision));
+  await cluster.waitUntilServing(patienceMs);
+  expect(await remaining()).toBeLessThan(lease.TTL - 2);
+  await post(leader, "lease/revoke", lease);
+});
+
 const execute = promisify(execFile);
 const hasEtcdctl = await execute("etcdctl", ["version"]).then(
   () => true,
