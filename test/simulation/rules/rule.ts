@@ -28,7 +28,11 @@ export type Rule = {
  *
  * @throws Error naming rule and file if the text of an edit does not occur exactly once
  */
-export function without({ name, edits }: Rule, file: string, source: string): string {
+export function without(
+  { name, edits }: Pick<Rule, "name" | "edits">,
+  file: string,
+  source: string,
+): string {
   let changed = source;
   for (const { find, replace } of edits.filter((edit) => edit.file === file)) {
     const occurrences = changed.split(find).length - 1;

@@ -1,0 +1,79 @@
+/** Faults that releases have had, as edits that bring them back. The simulation must find each of them. */
+import type { Edit } from "../rules/rule.ts";
+
+export type Fix = {
+  /** The rule that the fix keeps. */
+  readonly name: string;
+  /** Their paths are under node/src. */
+  readonly edits: readonly Edit[];
+  /** The invariant that breaks without it. */
+  readonly protects: string;
+};
+
+export const fixes: readonly Fix[] = [
+  {
+    name: "a long read checks before each page that its revision is kept",
+    protects: "a read gets etcd's response",
+    edits: [
+      {
+        file: "commands/etcd/range.ts",
+        find: "if (!isKept(reading.data, revision))",
+        replace: "if (false)",
+      },
+    ],
+  },
+  {
+    name: "a disk that has lost data is marked",
+    protects: "no committed write is lost",
+    edits: [
+      {
+        file: "storage/damageMark.ts",
+        find: "names.length === 0 ? null : shortHash(names.join())",
+        replace: "null",
+      },
+    ],
+  },
+  {
+    name: "a restarted member answers only once it has applied its log",
+    protects: "no read goes back in time",
+    edits: [
+      {
+        file: "runtime/state/caughtUp.ts",
+        find: "replicated.appliedIndex() >= namingIndexOf(current)",
+        replace: "true",
+      },
+    ],
+  },
+  {
+    name: "a grant starts the lease's time",
+    protects: "no lease ends early",
+    edits: [
+      {
+        file: "commands/etcd/leases.ts",
+        find: "transaction.leaseTimes.renew(lease, ttl);",
+        replace: "",
+      },
+    ],
+  },
+  {
+    name: "a watch that is ahead of its member gets no progress report",
+    protects: "a watch's progress never goes back",
+    edits: [{ file: "http/etcd/watch.ts", find: "seen === at.data", replace: "seen >= at.data" }],
+  },
+  {
+    name: "deletions count as history",
+    protects: "only a full store refuses a put",
+    edits: [
+      {
+        file: "store/keyspace.ts",
+        find: "value === null ? replaced + footprintOf(version) : replaced",
+        replace: "previous === null ? 0 : footprintOf(previous)",
+      },
+      {
+        file: "store/keyspace.ts",
+        find: "space.historyBytes -= footprintOf(deletion);",
+        replace: "",
+      },
+    ],
+  },
+];

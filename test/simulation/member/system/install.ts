@@ -1,0 +1,76 @@
+/**
+ * Puts the simulated system under the node's code. The code is not prepared for this: its imports are redirected as
+ * Node.js loads it. So call this once, before anything imports from node/src.
+ */
+import { registerHooks } from "node:module";
+import { without } from "../../rules/rule.ts";
+import type { Fix } from "../fixes.ts";
+import { fail } from "./scheduler.ts";
+import { replaceGlobals } from "./timers.ts";
+
+const sources = new URL("../../../../node/src/", import.meta.url).href;
+
+const replacedEverywhere: Readonly<Record<string, string>> = {
+  "node:timers/promises": "timers.ts",
+};
+const replacedInStorage: Readonly<Record<string, string>> = {
+  ...replacedEverywhere,
+  "node:fs": "fs.ts",
+  "node:fs/promises": "fsPromises.ts",
+  "node:crypto": "crypto.ts",
+  "./lock.ts": "lock.ts",
+};
+
+/** Smaller portions of long work, by file and constant. With them a hundred keys take as many steps as 30,000. */
+const portions: Readonly<Record<string, Readonly<Record<string, number>>>> = {
+  "store/keyspace.ts": { keysAtOnce: 3 },
+  "store/sortedRuns.ts": { itemsMax: 8 },
+  "store/changes.ts": { blockLength: 16 },
+  "store/steps.ts": { sortedAtOnce: 8 },
+  "store/store.ts": { writtenAtOnce: 4, changesAtOnce: 64 },
+  "store/snapshot.ts": { recordsAtOnce: 8, visitedAtOnce: 8 },
+  "store/stateHash.ts": { notedAtOnce: 8 },
+  "runtime/state/replicated.ts": { commitMsMax: 1 },
+  "commands/stateMachine.ts": { notedAtOnce: 8 },
+  "commands/etcd/range.ts": { keysAtOnce: 16 },
+  "commands/etcd/leases.ts": { revokedAtOnce: 2 },
+  "http/etcd/watch.ts": { changesAtOnce: 8, eventsMax: 20, progressMs: 2_000 },
+};
+
+/** @param removed a fix to take out of the code */
+export function installSimulatedSystem(removed: Fix | null): void {
+  replaceGlobals();
+  process.on("unhandledRejection", fail);
+  process.on("uncaughtException", fail);
+  registerHooks({
+    resolve(specifier, context, next) {
+      const file = pathInSources(context.parentURL ?? "");
+      if (file === null) return next(specifier, context);
+      const isStorage = file.startsWith("storage/") || file === "folder.ts";
+      const replacement = (isStorage ? replacedInStorage : replacedEverywhere)[specifier];
+      return next(replacement ? new URL(replacement, import.meta.url).href : specifier, context);
+    },
+    load(url, context, next) {
+      const loaded = next(url, context);
+      const file = pathInSources(url);
+      if (file === null) return loaded;
+      const source = withSmallPortions(file, new TextDecoder().decode(loaded.source as Uint8Array));
+      return { ...loaded, source: removed === null ? source : without(removed, file, source) };
+    },
+  });
+}
+
+function pathInSources(url: string): string | null {
+  return url.startsWith(sources) ? url.slice(sources.length) : null;
+}
+
+/** @throws Error if a constant is no longer in its file */
+function withSmallPortions(file: string, source: string): string {
+  let changed = source;
+  for (const [name, value] of Object.entries(portions[file] ?? {})) {
+    const declaration = new RegExp(`const ${name} = [\\d_]+;`);
+    if (!declaration.test(changed)) throw new Error(`expected the constant ${name} in ${file}`);
+    changed = changed.replace(declaration, `const ${name} = ${value};`);
+  }
+  return changed;
+}
