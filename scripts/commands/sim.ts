@@ -9,6 +9,11 @@ import {
   schedules,
 } from "../../test/simulation/explorer/schedules.ts";
 import { replay as replaySchedule } from "../../test/simulation/explorer/tell.ts";
+import {
+  describeFailure,
+  describeRuns,
+  runSeeds as runMemberSeeds,
+} from "../../test/simulation/member/runs.ts";
 import { createAttempt } from "../../test/simulation/rules/attempts.ts";
 import { rules } from "../../test/simulation/rules/rules.ts";
 import { readRuns, writeFindings } from "../../test/simulation/rules/table.ts";
@@ -31,6 +36,7 @@ type Options = {
   readonly failures: number;
   readonly trace?: true;
   readonly rules?: true;
+  readonly members?: true;
   /** A schedule's name, or its moves; true: all schedules that have names. */
   readonly exhaust?: string | true;
   readonly replay?: string;
@@ -44,6 +50,7 @@ export function command(): Command {
       ["sim --minutes 10", "new seeds on all processors, from --from on"],
       ["sim --seed 42", "replays one seed; shrinks it when it fails"],
       ["sim --seed 42 --trace", "the same, with every line of its trace"],
+      ["sim --members --minutes 10", "whole members, compared with a model of etcd"],
       ["sim --rules", "what breaks without each rule; writes rules/findings.tsv"],
       ["sim --exhaust", "every order of a few events, from dangerous schedules on"],
       ['sim --replay "elect B; call B1 C1"', "what a schedule of these does to each member"],
@@ -52,6 +59,7 @@ export function command(): Command {
   })
     .option("--seed <n>", "replay this seed", wholeNumber)
     .option("--trace", "with --seed: print the whole trace")
+    .option("--members", "simulate whole members: runtime, journal, store, leases and watches")
     .option("--rules", "switch off each rule of the protocol until an invariant breaks")
     .option("--minutes <n>", "explore for so long", positive, 1)
     .option("--from <n>", "first seed to explore (default: by the clock)", wholeNumber)
@@ -66,6 +74,7 @@ export async function main(args: readonly string[]): Promise<Result> {
   if (options.rules) return tabulateRules();
   if (options.exhaust !== undefined) return exhaust(options.exhaust, options);
   if (options.replay !== undefined) return play(options.replay);
+  if (options.members) return simulateMembers(options);
   return options.seed === undefined ? explore(options) : replay(options.seed, options);
 }
 
@@ -122,6 +131,29 @@ async function explore({ minutes, from, failures }: Options): Promise<Result> {
   });
   const text = `from ${first}: ${describeTotals(totals)}`;
   return { exitCode: exitCodeFor(failed > 0), document: { first, ...totals }, text };
+}
+
+async function simulateMembers({ seed, trace, minutes, from, failures }: Options): Promise<Result> {
+  const startedMs = Date.now();
+  const first = seed ?? from ?? startedMs % 1_000_000_000;
+  let failed = 0;
+  const runs = await runMemberSeeds({
+    first,
+    count: seed === undefined ? Number.MAX_SAFE_INTEGER - first : 1,
+    keepsTrace: seed !== undefined && trace === true,
+    isEnough({ violation }) {
+      if (violation !== null) failed += 1;
+      return (failures > 0 && failed >= failures) || Date.now() - startedMs >= minutes * 60_000;
+    },
+  });
+  const broken = runs.filter(({ violation }) => violation !== null);
+  const lines = [
+    ...runs.flatMap((run) => run.trace),
+    ...broken.map(describeFailure),
+    `from ${first}: ${describeRuns(runs)}`,
+  ];
+  const document = { first, runs: runs.length, failed: broken };
+  return { exitCode: exitCodeFor(failed > 0), document, text: lines.join("\n") };
 }
 
 /** Starts from each schedule, or from one. Bounds grow as long as time is left. */

@@ -1,0 +1,133 @@
+/** The machines of a simulated cluster: each has a disk, and runs one process at a time. */
+import { type Boot, bootKey } from "../../../../node/src/consensus/state/ids.ts";
+import type { Member } from "../../../../node/src/runtime/member.ts";
+import { exitReplaced } from "../../../../node/src/runtime/perform.ts";
+import { letterAt, memberAt } from "../../names.ts";
+import { Violation } from "../../oracle/violation.ts";
+import type { Scenario } from "../scenario.ts";
+import { VirtualDisk } from "../system/disk.ts";
+import {
+  createProcess,
+  fail,
+  isAlive,
+  note,
+  nowMs,
+  outside,
+  type Process,
+  post,
+  random,
+} from "../system/scheduler.ts";
+import { createChain, type SimulatedChain } from "./chain.ts";
+import { createNetwork, type Network } from "./network.ts";
+import { type Node, startNode } from "./node.ts";
+
+export type Machine = {
+  readonly site: number;
+  readonly disk: VirtualDisk;
+  /** The number of processes that it has started. */
+  boots: number;
+  running: Running | null;
+  /** A bit of its disk was flipped, and its member has not been healthy since. */
+  isDamaged: boolean;
+};
+
+export type Running = {
+  readonly process: Process;
+  /** Null until the process has run for the first time. */
+  node: Node | null;
+  /** Called when the process ends, to break its clients' connections. */
+  readonly onEnd: Set<() => void>;
+};
+
+export type Cluster = {
+  readonly machines: readonly Machine[];
+  readonly chain: SimulatedChain;
+  readonly network: Network;
+  /** Starts a process, unless one is running. */
+  start(machine: Machine): void;
+  kill(machine: Machine, options: { readonly isPowerFailure: boolean }): void;
+  /** Asks the process to end. It is killed if it takes more than five seconds. */
+  stop(machine: Machine): Promise<void>;
+};
+
+/** @param onMember called in each new process, before its member gets its first input */
+export function startCluster(scenario: Scenario, onMember: (member: Member) => void): Cluster {
+  const machines = Array.from({ length: scenario.memberCount }, (_, site): Machine => {
+    return {
+      site,
+      disk: new VirtualDisk(scenario.writeMs),
+      boots: 0,
+      running: null,
+      isDamaged: false,
+    };
+  });
+  const chain = createChain(machines.map(({ site }) => nameBoot(site, 1)));
+  const network = createNetwork(scenario.latencyMs);
+
+  function start(machine: Machine): void {
+    if (machine.running !== null) return;
+    machine.boots += 1;
+    const { site, boots, disk } = machine;
+    const stepMs = scenario.stepMs * (0.5 + random().float());
+    const process = createProcess({ name: `${letterAt(site)}${boots}`, stepMs, disk });
+    const running: Running = { process, node: null, onEnd: new Set() };
+    machine.running = running;
+
+    function onHalt(exitCode: number, why: string): void {
+      if (exitCode !== exitReplaced)
+        fail(new Violation("no member halts", `${process.name}: ${why}`));
+      post(outside, 0, () => {
+        if (!isAlive(process)) return;
+        kill(machine, { isPowerFailure: false });
+        start(machine);
+      });
+    }
+
+    post(process, 0, () => {
+      const boot = nameBoot(site, boots);
+      running.node = startNode({
+        scenario,
+        boot,
+        isFirst: boots === 1,
+        chain,
+        network,
+        onMember,
+        onHalt,
+      });
+    });
+  }
+
+  function kill(machine: Machine, { isPowerFailure }: { readonly isPowerFailure: boolean }): void {
+    const { running, disk } = machine;
+    machine.running = null;
+    disk.crash(isPowerFailure);
+    if (running === null) return;
+    note(() => `${running.process.name} ${isPowerFailure ? "loses power" : "ends"}`);
+    running.process.endedMs = nowMs();
+    if (!isPowerFailure) network.reset(running.process);
+    for (const end of running.onEnd) end();
+  }
+
+  async function stop(machine: Machine): Promise<void> {
+    const { running } = machine;
+    if (running === null) return;
+    await new Promise<void>((resolve) => {
+      post(outside, 5_000, resolve);
+      post(
+        running.process,
+        0,
+        () => void running.node?.stop().then(() => post(outside, 0, resolve)),
+      );
+    });
+    if (machine.running === running) kill(machine, { isPowerFailure: false });
+  }
+
+  for (const machine of machines) start(machine);
+  setInterval(network.sweep, 100);
+  return { machines, chain, network, start, kill, stop };
+}
+
+function nameBoot(site: number, boots: number): Boot {
+  const key = `${site + 1}`.padEnd(32, "0") + `${boots}`.padStart(32, "0");
+  return { member: memberAt(site), bootKey: bootKey(key) };
+}

@@ -1,0 +1,195 @@
+/** Starts a node's journal, member and service in the current simulated process, as compose.ts does in a real one. */
+import { watchChain } from "../../../../node/src/chain/contract/watch.ts";
+import { readConfig } from "../../../../node/src/config/config.ts";
+import { protocolSettings } from "../../../../node/src/config/protocol.ts";
+import type { Boot } from "../../../../node/src/consensus/state/ids.ts";
+import type { Setup } from "../../../../node/src/consensus/state/replica.ts";
+import { createService } from "../../../../node/src/runtime/calls/answers.ts";
+import { isCalm } from "../../../../node/src/runtime/calls/leading.ts";
+import {
+  type ClientWork,
+  clientWork,
+  createClientWork,
+} from "../../../../node/src/runtime/lib/clientWork.ts";
+import { type Member, startMember } from "../../../../node/src/runtime/member.ts";
+import { newNodeState } from "../../../../node/src/runtime/nodeState.ts";
+import type { Log } from "../../../../node/src/runtime/ports.ts";
+import { createElectionLog } from "../../../../node/src/runtime/report/electionLog.ts";
+import type { Service } from "../../../../node/src/runtime/service.ts";
+import { sha256Bytes, sha256Chain, sha256Tree } from "../../../../node/src/storage/digest.ts";
+import { openJournal } from "../../../../node/src/storage/journal.ts";
+import { bytesOf } from "../../../../node/src/store/bytes.ts";
+import type { Scenario } from "../scenario.ts";
+import { randomBytes } from "../system/crypto.ts";
+import { dataDirectory } from "../system/fs.ts";
+import { currentProcess, note, type Process } from "../system/scheduler.ts";
+import { connectChain, recoverSigner, type SimulatedChain, sign } from "./chain.ts";
+import type { Network } from "./network.ts";
+
+export type NodeOptions = {
+  readonly scenario: Scenario;
+  readonly boot: Boot;
+  /** Whether the genesis lists this boot. */
+  readonly isFirst: boolean;
+  readonly chain: SimulatedChain;
+  readonly network: Network;
+  /** Called before the member gets its first input. */
+  readonly onMember: (member: Member) => void;
+  readonly onHalt: (exitCode: number, why: string) => void;
+};
+
+export type Node = {
+  readonly service: Service;
+  /** Hands over and closes the journal, as after SIGTERM. */
+  stop(): Promise<void>;
+};
+
+const ignore = () => undefined;
+const notModelled = () => Promise.reject(new Error("the simulation has no enclave"));
+
+export function startNode(options: NodeOptions): Node {
+  const { bootKey } = options.boot;
+  const nodeState = newNodeState({ bootKey, endpoint: "", version: "", startedMs: 0 });
+  const service = createService({
+    nodeState,
+    nowMs: () => performance.now(),
+    callMsMax: options.scenario.callMsMax,
+    chainLagMsMax: null,
+    attest: notModelled,
+    admit: notModelled,
+    metrics: notModelled,
+    count: ignore,
+    loopDelayMs: () => null,
+  });
+  const joining = join(options, nodeState);
+  return {
+    service,
+    async stop() {
+      nodeState.stopping = true;
+      const { member, journal } = await joining;
+      await member.stepDown(2_000);
+      await member.stop();
+      await journal.close();
+    },
+  };
+}
+
+async function join(options: NodeOptions, nodeState: ReturnType<typeof newNodeState>) {
+  const { scenario, boot, onHalt } = options;
+  const journal = await openJournal({
+    directory: dataDirectory,
+    digest: sha256Chain,
+    log,
+    count: ignore,
+    observe: ignore,
+    durability: "fsync",
+    segmentBytesMax: scenario.segmentBytesMax,
+  });
+  nodeState.identity = { wallet: boot.member, instanceId: boot.member.slice(2) };
+  const chain = connectChain(options.chain, boot.member);
+  const member = await startMember({
+    setup: createSetup(options),
+    journal,
+    chain,
+    signVote: (vote) => sign(boot.member, vote),
+    recoverVoter: recoverSigner,
+    signCheckpoint: (checkpoint) => sign(boot.member, checkpoint),
+    recoverCheckpointSigner: recoverSigner,
+    refreshView: () => watch.refresh(),
+    hurryView: () => watch.hurry(),
+    sha256: sha256Bytes,
+    makeSalt: () => bytesOf(randomBytes(16).toString("latin1")),
+    rootPassword: null,
+    services: [],
+    aliases: [],
+    answerMember: notModelled,
+    url: "",
+    secretOf: notModelled,
+    shareWallet() {
+      throw new Error("the simulation has no wallets");
+    },
+    quotaBytes: scenario.quotaBytes,
+    snapshotEvery: scenario.snapshotEvery,
+    callMsMax: scenario.callMsMax,
+    waitingMax: 4_096,
+    log,
+    names: nodeState.names,
+    elections: createElectionLog(log, Date.now),
+    count: ignore,
+    onHalt,
+    onRestoring: ignore,
+  });
+  options.onMember(member);
+  member.attach(options.network.join(currentProcess(), boot, member.peerEvents));
+  nodeState.member = member;
+  nodeState.waitingFor = null;
+  const watch = watchChain({
+    chain,
+    pollMs: 60_000,
+    isCalm: () => isCalm(member.runner.replica()),
+    onView: member.onView,
+    onError: ignore,
+    signal: new AbortController().signal,
+  });
+  if (options.isFirst) member.onRegistered();
+  return { member, journal };
+}
+
+const defaults = readConfig({
+  RPC_URLS: "http://127.0.0.1:1",
+  CONTRACT_ADDRESS: `0x${"1".repeat(40)}`,
+  ENDPOINT: "http://127.0.0.1:2",
+  PEER_ENDPOINT: "127.0.0.1:3",
+});
+
+function createSetup({ scenario, boot }: NodeOptions): Setup {
+  if (!defaults.ok) throw new Error(defaults.problems.join("\n"));
+  return {
+    ...protocolSettings(defaults.config),
+    ...scenario.protocol,
+    self: boot,
+    contractVersion: 2,
+    digest: sha256Chain,
+    treeHash: sha256Tree,
+  };
+}
+
+function writeLine(fields: object, sentence: string): void {
+  const show = (_name: string, value: unknown) => (value instanceof Error ? value.message : value);
+  note(() => `${sentence} ${JSON.stringify(fields, show)}`);
+}
+
+/** A node's log goes into the trace. */
+const log: Log = {
+  debug: ignore,
+  info: writeLine,
+  warn: writeLine,
+  error: writeLine,
+  child: () => log,
+};
+
+const workByProcess = new WeakMap<Process, ClientWork>();
+
+/**
+ * A real process has one queue of its clients' work. Here the processes share modules, so each gets its own. Its turns
+ * are short and far apart, as on a busy node, so that entries are committed in the middle of a read.
+ */
+function ownWork(): ClientWork {
+  const { stepMs } = currentProcess();
+  const own =
+    workByProcess.get(currentProcess()) ??
+    createClientWork({
+      msMax: 12 * stepMs,
+      sliceMs: 4 * stepMs,
+      nowMs: () => performance.now(),
+      inNextTurn: (goOn) => setTimeout(goOn, 2),
+    });
+  workByProcess.set(currentProcess(), own);
+  return own;
+}
+
+Object.assign(clientWork, {
+  run: (work) => ownWork().run(work),
+  runLater: (work) => ownWork().runLater(work),
+  runSteps: (steps) => ownWork().runSteps(steps),
+} satisfies ClientWork);

@@ -1,0 +1,81 @@
+/**
+ * Reports the order in which the cluster commits the clients' calls. With it, checking a history needs no search.
+ *
+ * It also reports the three decisions that etcd's API leaves to the server: when a lease expires, when history is
+ * compacted to save memory, and when the store is full. The oracle checks that each was allowed.
+ */
+import { leaseRevokeRequest } from "../../../../node/src/commands/etcd/schema.ts";
+import { decode } from "../../../../node/src/commands/etcd/wire.ts";
+import { decodeRequest, type Request } from "../../../../node/src/commands/request.ts";
+import type { Entry } from "../../../../node/src/consensus/state/entry.ts";
+import type { Member } from "../../../../node/src/runtime/member.ts";
+import { decodeOpenWrites } from "../../../../node/src/store/writes.ts";
+import { Violation } from "../../oracle/violation.ts";
+import { outside, post } from "../system/scheduler.ts";
+
+export type Committed = {
+  readonly index: number;
+  /** The number of the client's call, which it gives as its user name; null for the cluster's own entries. */
+  readonly call: number | null;
+  readonly changesKeys: boolean;
+  readonly expiredLease: number | null;
+  /** 0 if it compacts nothing. */
+  readonly compactsTo: number;
+};
+
+/** @returns a function to call with each member when it starts */
+export function createWitness(onCommit: (committed: Committed) => void): (member: Member) => void {
+  /** By term and index. */
+  const executed = new Map<string, Request | null>();
+  /** The hashes of all entries that any member has committed. */
+  const log: string[] = [];
+
+  function noteCommit(entry: Entry): void {
+    const { index, term, hash } = entry;
+    if (index === log.length + 1) {
+      log.push(hash);
+      onCommit(describeEntry(entry, executed.get(`${term}/${index}`) ?? null));
+    } else if (log[index - 1] !== hash) {
+      const detail = `entry ${index} of term ${term} replaces another; ${log.length} were committed`;
+      throw new Violation("no committed write is lost", detail);
+    }
+  }
+
+  return ({ replicated }) => {
+    const { carryOut, commit } = replicated;
+    const observed: Pick<typeof replicated, "carryOut" | "commit"> = {
+      carryOut(requests, replica, ...rest) {
+        const proposal = carryOut(requests, replica, ...rest);
+        if (replica.leadership?.stage !== "active") return proposal;
+        for (const [at, { ticket }] of proposal.commands.entries()) {
+          const given = requests.commands.find((each) => each.ticket === ticket)?.payload ?? null;
+          const place = `${replica.leadership.term}/${replica.log.last.index + 1 + at}`;
+          executed.set(place, given instanceof Uint8Array ? decodeRequest(given) : given);
+        }
+        return proposal;
+      },
+      commit(entries, events) {
+        post(outside, 0, () => {
+          for (const entry of entries) noteCommit(entry);
+        });
+        commit(entries, events);
+      },
+    };
+    Object.assign(replicated, observed);
+  };
+}
+
+function describeEntry({ index, body }: Entry, request: Request | null): Committed {
+  const writes = body.kind === "command" ? (decodeOpenWrites(body.payload) ?? []) : [];
+  const isExpiry =
+    request?.service === "etcd/lease-expire" && writes.some(({ kind }) => kind === "delete");
+  return {
+    index,
+    call: request?.caller ? Number(request.caller) : null,
+    changesKeys: writes.some((write) => "space" in write && write.space === "data"),
+    expiredLease: isExpiry
+      ? Number(decode(leaseRevokeRequest, Buffer.from(request.command, "latin1")).ID)
+      : null,
+    compactsTo: writes.findLast((write) => write.kind === "compact")?.revision ?? 0,
+  };
+}

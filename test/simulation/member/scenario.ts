@@ -1,0 +1,45 @@
+/** The settings of one run, drawn from its seed. */
+import type { Setup } from "../../../node/src/consensus/state/replica.ts";
+import type { Random } from "../../../scripts/lib/random.ts";
+
+export type Scenario = {
+  readonly memberCount: number;
+  /** The speed of the processors: see `Process`. */
+  readonly stepMs: number;
+  readonly latencyMs: number;
+  /** The time that a healthy disk takes for a synced write. */
+  readonly writeMs: number;
+  readonly segmentBytesMax: number;
+  readonly snapshotEvery: number;
+  readonly quotaBytes: number;
+  readonly callMsMax: number;
+  /** The time for which faults happen. */
+  readonly faultsMs: number;
+  /** In place of random faults, only the leader's disk is bad, and the others must go on without it. */
+  readonly hasOneBadDisk: boolean;
+  readonly protocol: Partial<Setup>;
+};
+
+export function drawScenario(random: Random): Scenario {
+  const memberCount = random.pick([1, 3, 3, 3, 3, 3, 3, 5]);
+  return {
+    memberCount,
+    stepMs: random.pick([0.01, 0.05, 0.15, 0.3]),
+    latencyMs: random.pick([0.2, 2, 15]),
+    writeMs: random.pick([0.2, 0.6, 4, 20]),
+    segmentBytesMax: random.pick([4_096, 16_384, 65_536]),
+    snapshotEvery: random.pick([30, 100, 1_000]),
+    quotaBytes: random.chance(0.25) ? 150_000 : Number.POSITIVE_INFINITY,
+    callMsMax: 2_000,
+    faultsMs: random.integer(8_000, 16_000),
+    hasOneBadDisk: memberCount > 1 && random.chance(0.1),
+    protocol: {
+      heartbeatMs: 150,
+      suspectAfterMs: random.pick([600, 1_000]),
+      batchBytesMax: random.pick([2_048, 262_144]),
+      chunkBytesMax: random.pick([2_048, 1_048_576]),
+      retainedEntries: random.pick([5, 50]),
+      checkpointEvery: random.pick([50, 1_000]),
+    },
+  };
+}

@@ -1,0 +1,162 @@
+/**
+ * One run of the simulation of whole members: see ../README.md. Import this only after `installSimulatedSystem`.
+ *
+ * `system/` is the operating system: time, timers and files. `cluster/` starts the node's real code on it, with a
+ * network and a chain. `clients/` call etcd's API, and `oracle/` compares each response with `model/`.
+ */
+import { letterAt } from "../names.ts";
+import { Violation } from "../oracle/violation.ts";
+import { outlastBadDisk } from "./badDisk.ts";
+import { type Clients, call, connect, isResult } from "./clients/client.ts";
+import { watchForAWhile } from "./clients/watcher.ts";
+import {
+  allKeys,
+  contend,
+  createPut,
+  fillAndEmpty,
+  holdLease,
+  hotKeys,
+  listWhileCompacting,
+  type Workload,
+} from "./clients/workloads.ts";
+import { type Machine, startCluster } from "./cluster/cluster.ts";
+import { causeFaults } from "./faults.ts";
+import { Oracle } from "./oracle/oracle.ts";
+import { WatchCheck } from "./oracle/watchCheck.ts";
+import { createWitness } from "./oracle/witness.ts";
+import type { Run } from "./runs.ts";
+import { drawScenario } from "./scenario.ts";
+import { note, nowMs, outside, post, random, runSimulated, sleep } from "./system/scheduler.ts";
+
+/** The time for the cluster to recover once everything is repaired. */
+const recoveryMsMax = 60_000;
+
+export async function simulate(seed: number, keepsTrace: boolean): Promise<Run> {
+  // Refused calls create many errors, and their stacks take time.
+  Error.stackTraceLimit = keepsTrace ? 20 : 0;
+  const trace: string[] = [];
+  const totals = { calls: 0, restarts: 0, mandates: 0, simulatedMs: 0, waitsForOperator: false };
+  try {
+    await runSimulated({ seed, lines: keepsTrace ? trace : null }, async () => {
+      const { clients, waitsForOperator } = await play();
+      const { machines, chain } = clients.cluster;
+      totals.calls = clients.oracle.callCount();
+      totals.restarts = machines.reduce((sum, { boots }) => sum + boots - 1, 0);
+      totals.mandates = chain.ledger.mandate;
+      totals.simulatedMs = nowMs();
+      totals.waitsForOperator = waitsForOperator;
+    });
+    return { seed, ...totals, violation: null, trace };
+  } catch (error) {
+    const { invariant, message } =
+      error instanceof Violation
+        ? error
+        : new Violation("nothing throws", error instanceof Error ? `${error.stack}` : `${error}`);
+    return { seed, ...totals, violation: { invariant, message }, trace };
+  }
+}
+
+async function play(): Promise<{ clients: Clients; waitsForOperator: boolean }> {
+  const scenario = drawScenario(random());
+  note(() => JSON.stringify(scenario));
+  const oracle = new Oracle(scenario.quotaBytes);
+  const cluster = startCluster(
+    scenario,
+    createWitness((committed) => oracle.commit(committed)),
+  );
+  const clients: Clients = { cluster, oracle, revision: 1, isOver: false };
+  await requireEventually("the cluster starts", () => findUnhealthy(clients));
+
+  const workloads = [contend, contend, listWhileCompacting, holdLease, holdLease];
+  if (scenario.quotaBytes < Number.POSITIVE_INFINITY) workloads.push(fillAndEmpty);
+  const working = workloads.map((workload) => repeat(clients, workload));
+  const watches = [allKeys, hotKeys].map((keys) => new WatchCheck(oracle, keys));
+  for (const watch of watches) void keepWatching(clients, watch);
+  await sleep(random().integer(500, 3_000));
+  if (scenario.hasOneBadDisk) await outlastBadDisk(clients);
+  else await causeFaults(clients, scenario.faultsMs);
+  clients.isOver = true;
+  await Promise.all(working);
+
+  note(() => "everything is repaired");
+  let waitsForOperator = false;
+  await requireEventually("the cluster recovers", async () => {
+    const problem = await findUnhealthy(clients);
+    waitsForOperator = problem !== null && mayWaitForOperator(clients, problem);
+    return waitsForOperator ? null : problem;
+  });
+  if (!waitsForOperator) await checkRecovered(clients, watches);
+  return { clients, waitsForOperator };
+}
+
+async function repeat(clients: Clients, workload: Workload): Promise<void> {
+  while (!clients.isOver) await workload(clients);
+}
+
+async function keepWatching(clients: Clients, watch: WatchCheck): Promise<void> {
+  for (;;) await watchForAWhile(clients, watch);
+}
+
+async function checkRecovered(clients: Clients, watches: readonly WatchCheck[]): Promise<void> {
+  const { cluster, oracle } = clients;
+  await requireEventually("short leases expire", async () => {
+    const short = [...oracle.model.leases].find(([, ttl]) => ttl <= 3);
+    return short === undefined ? null : `lease ${short[0]} is still there`;
+  });
+  for (const machine of cluster.machines) {
+    await requireEventually("every member serves", async () => {
+      const read = await call(clients, { kind: "range", ...allKeys }, machine);
+      const deleted = await call(
+        clients,
+        { kind: "delete", key: "set/", range_end: "set0" },
+        machine,
+      );
+      const written = await call(clients, createPut(clients, "hot/0"), machine);
+      const failed = [read, deleted, written].find((outcome) => !isResult(outcome));
+      return failed === undefined ? null : JSON.stringify(failed);
+    });
+  }
+  await requireEventually("every watch catches up", async () => {
+    const behind = watches.find((watch) => !watch.isComplete());
+    return behind === undefined ? null : `${behind.keys.key} is at revision ${behind.seen}`;
+  });
+}
+
+/** A cold start must wait if the disks that are damaged may have been a quorum. */
+function mayWaitForOperator({ cluster }: Clients, problem: string): boolean {
+  const damaged = cluster.machines.filter(({ isDamaged }) => isDamaged);
+  return damaged.length > cluster.machines.length / 2 && problem.includes("operator");
+}
+
+/** @returns the members that are not healthy, with their reasons; null if there are none */
+async function findUnhealthy({ cluster }: Clients): Promise<string | null> {
+  const problems = await Promise.all(cluster.machines.map(checkHealth));
+  return problems.filter((problem) => problem !== null).join("; ") || null;
+}
+
+function checkHealth(machine: Machine): Promise<string | null> {
+  return new Promise((resolve) => {
+    let problem: string | null = "no response";
+    const connection = connect(machine, null, () =>
+      resolve(problem === null ? null : `${letterAt(machine.site)}: ${problem}`),
+    );
+    connection.send(({ service }) => {
+      const health = service.health();
+      connection.reply(() => {
+        problem = health.ok ? null : health.reason;
+        machine.isDamaged &&= !health.ok;
+        connection.close();
+      });
+    });
+    post(outside, 1_000, connection.close);
+  });
+}
+
+/** @param findProblem returns null once there is none */
+async function requireEventually(invariant: string, findProblem: () => Promise<string | null>) {
+  for (const endMs = nowMs() + recoveryMsMax; ; await sleep(200)) {
+    const problem = await findProblem();
+    if (problem === null) return;
+    if (nowMs() > endMs) throw new Violation(invariant, problem);
+  }
+}
