@@ -110,6 +110,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} comes round {{ $value | humanizeDuration }} late"
           description: Its processor is short, or something holds it up. At SUSPECT_AFTER_MS a leader loses its place.
+      - alert: ClockWrong
+        expr: abs(dstack_cluster_clock_offset_seconds) > 60
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "The clock of {{ $labels.instance }} is off by {{ $value | humanizeDuration }}"
+          description: /health?verbose says from what it differs. Fix the machine's time source before you restart the node.
       - alert: StoreNearlyFull
         expr: etcd_mvcc_db_total_size_in_use_in_bytes / etcd_server_quota_backend_bytes > 0.8
         for: 5m

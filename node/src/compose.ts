@@ -12,6 +12,7 @@ import { attestBoots } from "./parts/attestation.ts";
 import { findContract, register, watchContract } from "./parts/chain.ts";
 import { type Clients, serveClients } from "./parts/clients.ts";
 import { clientTls } from "./parts/clientTls.ts";
+import { monitorClock } from "./parts/clock.ts";
 import { askGuestAgent, isInHostsHand } from "./parts/enclave.ts";
 import { becomeMember, placeForServices } from "./parts/member.ts";
 import { memberDirectory } from "./parts/memberDirectory.ts";
@@ -118,6 +119,7 @@ async function join(parts: NodeParts, clients: Clients): Promise<void> {
 
   member.attach(await meetPeers(parts, enclave, chain, attestation, member));
   nodeState.member = member;
+  monitorClock(parts, chain, member);
 
   const watch = watchContract(parts, chain, member, attestation.verdicts);
   parts.watch = watch;

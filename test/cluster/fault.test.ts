@@ -2,14 +2,33 @@
 
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
+import type { ClockStatus } from "../../node/src/runtime/clock/clusterClock.ts";
 import { layoutOf } from "../../scripts/testbed/cluster/layout.ts";
 import { findBasePort } from "../../scripts/testbed/cluster/ports.ts";
 import { readRecord } from "../../scripts/testbed/cluster/record.ts";
 import { leaderIn, startedPlace } from "../scripts/commands/fault/struck.ts";
 import { increment } from "../scripts/commands/start/command.ts";
+import { getJson, type Status } from "../support/clients.ts";
 
 const levers = await findBasePort(3);
 const urlOf = (basePort: number, number: number) => `http://127.0.0.1:${basePort + number - 1}`;
+
+/** The member serves, reports its wrong clock, and gives its log entries the right time. */
+async function expectClockIgnored(url: string, wrongByMs: number): Promise<void> {
+  const health = () => getJson<{ clock: ClockStatus }>(`${url}/health?verbose`);
+  const isWrong = expect.toSatisfy((ms) => Math.abs(ms - wrongByMs) < 60_000);
+  await expect.poll(health).toMatchObject({
+    ok: true,
+    clock: { ok: false, aheadMs: { cluster: isWrong, members: isWrong } },
+  });
+  const metrics = await (await fetch(`${url}/metrics`)).text();
+  expect(metrics).toMatch(/^dstack_cluster_clock_offset_seconds -1\d{3}\b/m);
+  const { commitIndex } = await getJson<Status>(`${url}/status`);
+  const { entries } = await getJson<{ entries: { time: number }[] }>(
+    `${url}/log?from=${commitIndex}&limit=1`,
+  );
+  expect(entries[0]?.time).toBeGreaterThan(Date.now() + wrongByMs / 2);
+}
 
 test("clones, lies, clocks and links are changed by hand, shown, and healed", async () => {
   const { place, fault, refused } = await startedPlace(levers, "--faults");
@@ -17,6 +36,7 @@ test("clones, lies, clocks and links are changed by hand, shown, and healed", as
     readRecord(layoutOf(place.dataDir).record)?.processes.map(({ name }) => name);
   const first = leaderIn(await fault("clock", "all", "-30m"));
   expect(await increment(urlOf(levers, first))).toBe(1);
+  await expectClockIgnored(urlOf(levers, first), -1_800_000);
 
   const clonedFollower = (first % 3) + 1;
   const cloned = await fault("clone", String(clonedFollower));

@@ -123,3 +123,15 @@ tests:
             exp_annotations:
               summary: The store at the leader node1 is full, so puts fail
               description: Delete keys, or give the nodes more memory. Puts then work again by themselves.
+  - interval: 15s
+    input_series:
+      - { series: 'dstack_cluster_clock_offset_seconds{instance="node1"}', values: "-120x20" }
+      - { series: 'dstack_cluster_clock_offset_seconds{instance="node2"}', values: "12x20" }
+    alert_rule_test:
+      - eval_time: 2m
+        alertname: ClockWrong
+        exp_alerts:
+          - exp_labels: { severity: warning, instance: node1 }
+            exp_annotations:
+              summary: The clock of node1 is off by 2m 0s
+              description: /health?verbose says from what it differs. Fix the machine's time source before you restart the node.

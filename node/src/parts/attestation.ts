@@ -37,6 +37,7 @@ export function attestBoots(
     bootKey: identity.bootKey,
     tlsKey,
     chain,
+    dateMs: member.clock.nowMs,
     newestView: () => member.chainView()?.view ?? null,
     onOwnProof: (problem) => {
       nodeState.attestation = problem;

@@ -6,8 +6,9 @@ import { memberOf } from "../consensus/state/roster.ts";
 import { describe, reasonOf } from "../errors.ts";
 import { trackAttesting } from "./attesting.ts";
 import { CallError, type Calls } from "./calls/calls.ts";
+import { clockService, encodeTime } from "./clock/clockMonitor.ts";
 import { statementOf } from "./contract/statements.ts";
-import type { MemberOptions } from "./member.ts";
+import type { Member, MemberOptions } from "./member.ts";
 import type { ChainView, PeerAddress, PeerEvents, PeerRequest, PeerResponse } from "./ports.ts";
 import type { Runner } from "./runner.ts";
 
@@ -42,7 +43,11 @@ export function bootsInUse({ setup, peers, membership, view }: Replica): Readonl
   ]);
 }
 
-export function peerEventsFor(runner: Runner, calls: Calls, options: MemberOptions): PeerEvents {
+export function peerEventsFor(
+  runner: Runner,
+  calls: Calls,
+  options: MemberOptions & Pick<Member, "clock">,
+): PeerEvents {
   const { log, hurryView, refreshView, recoverVoter, count } = options;
   const deliver = (from: Boot, message: Message) =>
     runner.input({ kind: "received", from, message });
@@ -83,10 +88,12 @@ export function peerEventsFor(runner: Runner, calls: Calls, options: MemberOptio
       if (message.kind !== "no-confidence" && message.kind !== "removal") deliver(from, message);
       else checkVote(from, message).catch((error) => log.warn({ error: describe(error) }, "vote"));
     },
-    request: async (_from, request) =>
-      request.kind === "service"
-        ? answerOf(options.answerMember(request.service, request.payload))
-        : answer(runner, calls, request),
+    async request(_from, request) {
+      if (request.kind !== "service") return answer(runner, calls, request);
+      if (request.service === clockService)
+        return { kind: "service", answer: encodeTime(options.clock) };
+      return answerOf(options.answerMember(request.service, request.payload));
+    },
   };
 }
 

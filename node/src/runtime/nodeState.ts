@@ -65,6 +65,11 @@ export function hereOf({ here, waitingFor }: NodeState): MemberServices {
   throw new CallError({ code: "node.unavailable", reason }, reason);
 }
 
+/** The cluster time, in milliseconds since the Unix epoch. Before there is a member, the wall clock. */
+export function clusterTimeOf({ member }: NodeState): number {
+  return member === null ? Date.now() : member.clock.nowMs();
+}
+
 /** The state of a process that has just started and knows nothing of the outside yet. */
 export function newNodeState(
   self: Pick<NodeState, "bootKey" | "endpoint" | "version" | "startedMs">,

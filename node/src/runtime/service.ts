@@ -10,6 +10,7 @@ import type { Bytes } from "../store/bytes.ts";
 import type { Moment, Store } from "../store/store.ts";
 import type { SpaceName } from "../store/writes.ts";
 import type { BootProof, VerifyWorkload } from "./attestation.ts";
+import type { ClockStatus } from "./clock/clusterClock.ts";
 import type { AtMember } from "./hosting/atMember.ts";
 import type { PeerTraffic, Transaction } from "./ports.ts";
 import type { Signed } from "./proofs/proof.ts";
@@ -277,6 +278,10 @@ export type Service = {
   /** Proves what a client's key holds now, or held a little later. May wait for the next checkpoint. */
   proof(key: Bytes): Promise<Signed>;
   health(): Health;
+  /** The cluster time, in milliseconds since the Unix epoch. Before there is a member, the wall clock. */
+  timeMs(): number;
+  /** How the wall clock compares with the chain and the other members; null before there is a member. */
+  clock(): ClockStatus | null;
   /** The parts outside the node that it has used, such as the chain. */
   parts(): Promise<readonly PartStatus[]>;
   /** The interface for a service that runs on this member. @throws CallError node.unavailable */

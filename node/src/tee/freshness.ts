@@ -27,7 +27,7 @@ export type Freshness = {
   expectFresh(proof: BootProof): Promise<void>;
   /** @throws ChainError when there is no earlier answer, or the chain is away for too long */
   readonly admission: ReadAdmission;
-  /** The later time of this machine's clock and the newest block, as a host can only turn back the former. */
+  /** The later time of `dateMs` and the newest block, as a host can only turn back the former. */
   timeMs(): number;
   /** Reads the newest block, if the chain can be reached. */
   look(): Promise<void>;

@@ -2,6 +2,7 @@
 
 import { alarmedIn } from "../commands/etcd/alarms.ts";
 import { findBlockingDisks } from "../consensus/leadership/damagedDisks.ts";
+import { largestOffsetMs } from "../runtime/clock/clusterClock.ts";
 import type { NodeState } from "../runtime/nodeState.ts";
 import { attestedCounts } from "../runtime/report/memberReport.ts";
 import { findDiskProblem, hasLeader, healthOf, statusOf } from "../runtime/report/report.ts";
@@ -43,6 +44,10 @@ export function watchNode(metrics: Metrics, nodeState: NodeState, calls: Calls):
   gauge("chain_age_seconds", () => {
     const { ageMs } = status().chain;
     return ageMs === null ? null : ageMs / 1_000;
+  });
+  gauge("clock_offset_seconds", () => {
+    const clock = nodeState.member?.clock.status();
+    return clock === undefined ? null : largestOffsetMs(clock) / 1_000;
   });
   gauge("wallet_balance_coins", () => nodeState.chain?.funds.balance() ?? null);
   gauge("wallet_leader_changes", () => nodeState.chain?.funds.leaderChanges() ?? null);

@@ -188,6 +188,8 @@ export function fixture(overrides: Partial<Service> = {}): Fixture {
       return keyProof;
     },
     health: () => ({ ok: true }),
+    timeMs: () => Date.now(),
+    clock: () => null,
     parts: async () => [],
     async handOver(to) {
       asked.push(["handOver", to]);

@@ -10,6 +10,7 @@ import type { Runner } from "../../../node/src/runtime/runner.ts";
 import { recordingCount, recordingLog } from "../../support/recorders.ts";
 import { a, b, c, d } from "../consensus/boots.ts";
 import { rosterOfBoots, viewOf, voteOf } from "../consensus/support.ts";
+import { startMachine } from "./clock/machine.ts";
 
 const view = viewOf(rosterOfBoots([a, b, c]), 5, a);
 
@@ -24,7 +25,8 @@ async function hear(vote: NoConfidence | Removal, signer: MemberId | null) {
     refreshView,
     recoverVoter: async () => signer,
   };
-  peerEventsFor(runner, {} as Calls, options as MemberOptions).message(b, vote);
+  const { clock } = startMachine();
+  peerEventsFor(runner, {} as Calls, { ...(options as MemberOptions), clock }).message(b, vote);
   await turn();
   return { inputs: input.mock.calls.flat(), refreshes: refreshView.mock.calls.length, counted };
 }

@@ -3,7 +3,7 @@
  *
  * A token has a name, an end and a mark of the credential it was given for, signed with a secret that the members
  * share. It ends with its time, when the password changes, when the user is deleted, and with the secret, which changes
- * with the password of any root user. Hosts set the clocks, so a token may live longer than it says.
+ * with the password of any root user. A host can slow its clocks, so a token may live longer than it says.
  */
 import { createHmac, randomBytes, timingSafeEqual } from "node:crypto";
 import { EtcdError } from "../../commands/etcd/errors.ts";
@@ -20,12 +20,11 @@ import { authSecretCommand, headerResponse } from "../../commands/etcd/schema.ts
 import type { Consistency, Service } from "../../runtime/service.ts";
 import { type Bytes, bytesOf } from "../../store/bytes.ts";
 import { userOfCertificate } from "../signIn/certificate.ts";
+import { credentialMs, isCurrent } from "../signIn/lifetime.ts";
 import { connectionOf } from "../streamSocket.ts";
 import type { Call } from "./context.ts";
 import { command } from "./method.ts";
 import { type Credentials, isPassword } from "./passwords.ts";
-
-const tokenMs = 3_600_000;
 
 /** @throws by its promise: EtcdError authFailed, authNotEnabled, requestTooLarge; CallError overloaded */
 export async function giveToken(call: Call, given: Credentials): Promise<string> {
@@ -66,7 +65,11 @@ type Claimed = { readonly name: string; readonly mark: string; readonly endsMs: 
 
 async function tokenFor(call: Call, { name, mark, endsMs }: Claimed): Promise<string> {
   const secret = await sharedSecret(call);
-  const claims = JSON.stringify([name, Math.min(endsMs, Date.now() + tokenMs), mark]);
+  const claims = JSON.stringify([
+    name,
+    Math.min(endsMs, call.service.timeMs() + credentialMs),
+    mark,
+  ]);
   const payload = Buffer.from(claims).toString("base64url");
   return `${payload}.${sign(secret, payload)}`;
 }
@@ -92,10 +95,10 @@ export async function sharedSecret(call: Call): Promise<Bytes> {
 }
 
 /** @returns the user's name; null while permissions are not enabled. @throws EtcdError invalidToken */
-export function callerOf(lookup: Lookup, token: string | null): string | null {
+export function callerOf(lookup: Lookup, token: string | null, nowMs: number): string | null {
   if (!isEnabled(lookup) || token === null) return null;
   const claims = claimsIn(lookup, token);
-  if (claims === null || claims.endsMs < Date.now()) throw new EtcdError("invalidToken");
+  if (claims === null || !isCurrent(claims.endsMs, nowMs)) throw new EtcdError("invalidToken");
   return claims.name;
 }
 
@@ -186,7 +189,9 @@ export async function identify(
     return userOfCertificate(service, socket, consistency, { mayAskLeader });
   }
   const read = (consistency: Consistency) =>
-    service.store.read(consistency, (_store, _at, lookup) => callerOf(lookup, token));
+    service.store.read(consistency, (_store, _at, lookup) =>
+      callerOf(lookup, token, service.timeMs()),
+    );
   return read(consistency).catch((error: unknown) => {
     // A node that lags may not know the token's credential yet.
     const mayLag = consistency === "local" && mayAskLeader;

@@ -83,7 +83,9 @@ export function createRateLimit(
     const user =
       token === undefined
         ? userOfCertificate(service, socket)
-        : service.store.read("local", (_store, _at, lookup) => callerOf(lookup, token));
+        : service.store.read("local", (_store, _at, lookup) =>
+            callerOf(lookup, token, service.timeMs()),
+          );
     // An invalid token is refused later. Here it counts as no user.
     const known = user.catch(() => null);
     return known.then((name) => (name === null ? address : `user ${name}`));

@@ -94,7 +94,7 @@ async function queryLocally(
   };
   const chain = () => service.at(definition).chain;
   const { status, value } = await service.store.read("local", (store, at, lookup) => {
-    const local = { store, at, lookup, seen, nowMs: Date.now(), chain };
+    const local = { store, at, lookup, seen, nowMs: service.timeMs(), chain };
     const input = { params: {}, query: null, caller };
     return within(definition, () => answerQuery(definition, call, input, local));
   });

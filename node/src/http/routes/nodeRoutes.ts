@@ -101,7 +101,9 @@ export const nodeRoutes: readonly Endpoint[] = [
     method: "GET",
     path: "/health",
     about: "200 while in touch with the cluster; `away` names parts that do not answer; ?verbose",
-    query: { verbose: "adds the services, and each part with since when and what it affects" },
+    query: {
+      verbose: "adds the services, the clock, and each part with since when and what it affects",
+    },
     handle: health,
   },
   {
@@ -265,6 +267,7 @@ async function health({ service, services }: AppOptions, context: Context): Prom
   const isVerbose = verbose !== null && verbose !== "false" && verbose !== "0";
   const details = isVerbose && {
     parts: await service.parts(),
+    clock: service.clock(),
     services: services.filter(isAtWork).map(({ name }) => name),
   };
   const away = service.status().away?.map(({ part }) => part);

@@ -9,6 +9,7 @@ import type { Service } from "../../runtime/service.ts";
 import { callMsMax } from "../etcd/context.ts";
 import { sharedSecret } from "../etcd/tokens.ts";
 import { RequestError } from "../message/problem.ts";
+import { credentialMs } from "./lifetime.ts";
 import { createNonces } from "./nonces.ts";
 import { authorityBy, type CertifyClient, subjectOf } from "./workloads.ts";
 
@@ -21,7 +22,6 @@ export type Admission = {
 
 /** The host makes quotes one after another, and may have others to make first. */
 const nonceMsMax = 300_000;
-const certificateMs = 3_600_000;
 
 export function createAdmission(service: Service, certifyClient: CertifyClient): Admission {
   const nonces = createNonces(nonceMsMax);
@@ -46,7 +46,7 @@ export function createAdmission(service: Service, certifyClient: CertifyClient):
         if (error instanceof EtcdError) throw refused(error.message);
         throw error;
       });
-      const endsAt = new Date(Date.now() + certificateMs);
+      const endsAt = new Date(service.timeMs() + credentialMs);
       const subject = { publicKey: key, endsAt };
       return { user, certificate: certifyClient(authorityBy(secret), subjectOf(user), subject) };
     },

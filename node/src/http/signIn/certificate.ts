@@ -11,6 +11,7 @@ import { TLSSocket } from "node:tls";
 import { provesItself, secretKey } from "../../commands/etcd/rights.ts";
 import type { Consistency, Service } from "../../runtime/service.ts";
 import type { Bytes } from "../../store/bytes.ts";
+import { isCurrent } from "./lifetime.ts";
 import { workloadIn } from "./workloads.ts";
 
 /** @param socket any kind @returns null without a certificate that an accepted authority signed */
@@ -22,8 +23,9 @@ export async function userOfCertificate(
 ): Promise<string | null> {
   if (!(socket instanceof TLSSocket)) return null;
   const shown = shownOn(socket);
-  if (endOfCertificate(socket) < Date.now()) return null;
-  if (shown.kind === "user") return shown.name;
+  const nowMs = service.timeMs();
+  if (shown.kind === "user") return shown.endsMs < nowMs ? null : shown.name;
+  if (!isCurrent(shown.endsMs, nowMs)) return null;
   const secretBy = (consistency: Consistency) =>
     service.store.read(consistency, (_store, _at, lookup) => lookup(secretKey));
   // A node that lags may not know the members' secret yet.

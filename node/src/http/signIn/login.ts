@@ -59,7 +59,7 @@ export function createLogin(options: LoginOptions, nowMs = () => performance.now
       if (!/^0x[0-9a-f]{40}$/i.test(address)) {
         throw invalid("address", `address: expected 0x and 40 hex digits, got ${quoted(address)}`);
       }
-      const issuedAt = new Date().toISOString();
+      const issuedAt = new Date(service.timeMs()).toISOString();
       return loginMessage(placeOf(service, origins, site), {
         address,
         nonce: nonces.give(),

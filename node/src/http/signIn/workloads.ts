@@ -36,13 +36,13 @@ export function subjectOf(user: string): { readonly unit: string; readonly name:
   return { unit, name };
 }
 
-/** @returns the workload that the certificate is for; null if that authority did not sign it, or it has expired */
+/** @returns the workload that the certificate is for; null if that authority did not sign it */
 export function workloadIn(
   certificate: X509Certificate,
   { OU: unit, CN: name }: { readonly OU?: unknown; readonly CN?: unknown },
   secret: Bytes,
 ): string | null {
   const isOurs = certificate.verify(createPublicKey(authorityBy(secret)));
-  if (!isOurs || certificate.validToDate.getTime() < Date.now()) return null;
+  if (!isOurs) return null;
   return `${String(unit)}/${String(name)}`;
 }

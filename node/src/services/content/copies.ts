@@ -88,10 +88,10 @@ async function tend(name: string, file: Kept, at: MemberContext): Promise<void> 
   const members = at.members();
   const holders = file.holders.filter((member) => members.includes(member));
   const isHolder = holders.includes(at.member);
-  if (file.expiresMs <= Date.now()) {
+  if (at.hasPassed(file.expiresMs)) {
     await at.files.forget(name);
     // The others had time to delete it by then.
-    const isOver = file.expiresMs + 6 * tendMs <= Date.now();
+    const isOver = at.hasPassed(file.expiresMs + 6 * tendMs);
     if (isOver && (isHolder || holders.length === 0)) {
       await at.report(at.reports.expired, { cid: name });
     }

@@ -20,7 +20,7 @@ const file = z.object({
   copies: z.int().min(1),
   /** The members' wallets. */
   holders: z.array(z.string()),
-  /** A time of the leader's clock. */
+  /** In cluster time. */
   expiresMs: z.number(),
   /** Whether it came from somebody without the permission. */
   isStrangers: z.boolean().default(false),

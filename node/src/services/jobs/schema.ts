@@ -70,7 +70,7 @@ export const order = description.extend({
     .min(0)
     .max(999_999_999_999)
     .optional()
-    .describe("its earliest start, in seconds since the Unix epoch, by the leader's clock"),
+    .describe("its earliest start, in seconds since the Unix epoch, by the cluster time"),
 });
 export type Order = z.output<typeof order>;
 

@@ -38,8 +38,21 @@ async function withAnna() {
       return token as string;
     },
     whoIs: (token: string) => identify(service, { token, socket: null }),
+    service,
   };
 }
+
+test("a token ends by the cluster time, and one from a clock that was ahead is refused", async () => {
+  const { service, proven } = await withAnna();
+  const token = await proven("anna");
+  const whoIsAfter = (minutes: number) => {
+    const timeMs = () => Date.now() + minutes * 60_000;
+    return identify({ ...service, timeMs }, { token, socket: null });
+  };
+  for (const minutes of [-2, 30]) expect(await whoIsAfter(minutes)).toBe("anna");
+  for (const minutes of [-2_880, 61])
+    await expect(whoIsAfter(minutes)).rejects.toThrow("invalid auth token");
+});
 
 test("whoever was root and saw the secret is nobody once root's password has changed", async () => {
   const { manage, store, proven, signIn, whoIs } = await withAnna();

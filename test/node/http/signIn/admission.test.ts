@@ -32,7 +32,8 @@ async function startStore(admit: Service["admit"] = async () => ({ user, publicK
   const store = loneStore({ rootPassword: "" });
   const { ask } = client({ store }, "root");
   await ask("etcdserverpb.Auth/UserAdd", { name: user, options: { no_password: true } });
-  const { server } = await start({ store, admit });
+  const clock = { aheadMs: 0 };
+  const { server } = await start({ store, admit, timeMs: () => Date.now() + clock.aheadMs });
   const agent = new Agent({ keepAlive: true, maxSockets: 1 });
   onTestFinished(() => agent.destroy());
   async function post(path: string, body: object, identity: Partial<Identity> = {}) {
@@ -43,7 +44,7 @@ async function startStore(admit: Service["admit"] = async () => ({ user, publicK
     return JSON.parse((await bodyOf(await answerTo(asked), 65_536)).toString()) as Answer;
   }
   const prove = async () => post("/admission", { nonce: (await post("/admission", {})).nonce });
-  return { ask, post, prove };
+  return { ask, post, prove, clock };
 }
 type Answer = { readonly nonce?: string; readonly certificate?: string; readonly user?: string };
 
@@ -57,6 +58,17 @@ test("a workload is a user by its certificate, and may have a token by that", as
   expect(await post(...ownRights, { cert, key })).toHaveProperty("header");
   expect(await post("/login", {}, { cert, key })).toHaveProperty("token");
   expect(await post("/login", {})).toMatchObject({ status: 400 });
+});
+
+test("a certificate from a clock that was ahead is refused after the correction", async () => {
+  const { post, prove, clock } = await startStore();
+  clock.aheadMs = 2 * 86_400_000;
+  const { certificate: cert = "" } = await prove();
+  expect(await post(...ownRights, { cert, key })).toHaveProperty("header");
+  clock.aheadMs = 0;
+  expect(await post(...ownRights, { cert, key })).toMatchObject({
+    error: "etcdserver: user name is empty",
+  });
 });
 
 test("it is nobody once it is struck off, though its certificate has not ended", async () => {

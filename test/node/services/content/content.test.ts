@@ -258,3 +258,22 @@ test("a file may be larger than what may wait for all clients together", async (
   const response = await fetch(`http://127.0.0.1:${server.port}/ipfs/${cid}`);
   expect(Buffer.from(await response.arrayBuffer()).equals(bytes)).toBe(true);
 });
+
+test("a member deletes no file because of its wall clock, or before its time is confirmed", async () => {
+  const cluster = inMemory([content], Date.now() - 2 * 86_400_000);
+  const at = cluster.at(content, a, () => expect.unreachable("no chain"));
+  const bytes = Buffer.from("for a day");
+  const cid = await cidOf(bytes);
+  await filesIn(at.folder).write(cid, [bytes]);
+  const given = { report: "given", schema: z.any() };
+  cluster.report(given, { cid, bytes: bytes.length, copies: 1, seconds: 86_400 }, [a]);
+  async function isKeptBy(member: typeof at): Promise<boolean> {
+    const tending = content.daemons.get("tending")?.({ ...member, signal: AbortSignal.abort() });
+    await expect(tending).rejects.toThrow("aborted");
+    return filesIn(at.folder).has(cid);
+  }
+  expect(await isKeptBy(at)).toBe(true);
+  await cluster.advance(86_400_000);
+  expect(await isKeptBy({ ...at, hasPassed: () => false })).toBe(true);
+  expect(await isKeptBy(at)).toBe(false);
+});

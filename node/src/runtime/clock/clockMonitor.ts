@@ -1,0 +1,103 @@
+/**
+ * Collects evidence for the cluster time from the other members and the chain, and logs a wall clock that is wrong.
+ *
+ * Members ask each other with a service message. Earlier releases answer that they have no such service, and so do not
+ * count. The chain is asked only while the time is in doubt: otherwise the regular reads of the contract are enough.
+ */
+import { z } from "zod";
+import { validBoot } from "../../consensus/state/membership.ts";
+import type { Member } from "../member.ts";
+import type { Log } from "../ports.ts";
+import type { ClusterClock } from "./clusterClock.ts";
+
+export type ClockMonitorOptions = {
+  readonly clock: ClusterClock;
+  /** Resolves with one answer for each other member; null for a member that did not answer. It never rejects. */
+  readonly askMembers: () => Promise<readonly (Uint8Array | null)[]>;
+  readonly rpc: (method: string, params: readonly unknown[]) => Promise<unknown>;
+  readonly log: Pick<Log, "info" | "warn">;
+};
+
+/** The node answers messages for this name itself. */
+export const clockService = "dstack-cluster-clock";
+export const checkEveryMs = 1_000;
+/** Rounds between two questions to the members, while the time is not in doubt. */
+const membersEveryRounds = 15;
+/** Rounds between two questions to the chain. */
+const chainEveryRounds = 15;
+/** After a start, the members or a new block usually confirm the time within so many rounds. */
+const firstChainRound = 5;
+/** An answer is as old as its way back, and waits for the slowest member. */
+const answerMsMax = 2_000;
+
+const pendingBlock = z.object({ timestamp: z.string().regex(/^0x[0-9a-f]{1,10}$/i) });
+
+/** @returns the function to call every `checkEveryMs`; its promise never rejects */
+export function createClockMonitor(options: ClockMonitorOptions): () => Promise<void> {
+  const { clock, log } = options;
+  let round = 0;
+  let membersRound = 0;
+  let chainRound = firstChainRound;
+  let wasOk = true;
+
+  async function checkMembers(): Promise<void> {
+    membersRound = round + membersEveryRounds;
+    const answers = await options.askMembers();
+    clock.noteMembers(answers.flatMap(decodeTime), answers.length);
+  }
+
+  async function checkChain(): Promise<void> {
+    chainRound = round + chainEveryRounds;
+    // The reads of the contract report a chain that is unreachable.
+    const answer = await options.rpc("eth_getBlockByNumber", ["pending", false]).catch(() => null);
+    const block = pendingBlock.safeParse(answer);
+    if (block.success) clock.notePendingBlock(Number(block.data.timestamp) * 1_000);
+  }
+
+  function logChange(): void {
+    const { ok, reason, aheadMs, time } = clock.status();
+    if (ok === wasOk) return;
+    wasOk = ok;
+    const fields = { aheadMs, clusterTime: time };
+    if (ok) log.info(fields, "this machine's clock is right again");
+    else log.warn(fields, `${reason}: check its time source`);
+  }
+
+  return async () => {
+    round += 1;
+    const isInDoubt = clock.needsEvidence();
+    logChange();
+    await Promise.all([
+      isInDoubt || round >= membersRound ? checkMembers() : null,
+      isInDoubt && round >= chainRound ? checkChain() : null,
+    ]);
+  };
+}
+
+/** Asks every other member for its cluster time. */
+export function askMembersForTime(
+  member: Pick<Member, "runner" | "peers">,
+): Promise<readonly (Uint8Array | null)[]> {
+  const { membership, view, setup } = member.runner.replica();
+  const peers = member.peers();
+  if (view === null || peers === null) return Promise.resolve([]);
+  const request = { kind: "service", service: clockService, payload: new Uint8Array() } as const;
+  const others = view.roster.members.filter(({ id }) => id !== setup.self.member);
+  return Promise.all(
+    others.map(async ({ id, bootKey: registered }) => {
+      const boot = { member: id, bootKey: validBoot(membership, view.roster, id) ?? registered };
+      const response = await peers.request(boot, request, answerMsMax).catch(() => null);
+      return response?.kind === "service" ? response.answer : null;
+    }),
+  );
+}
+
+/** The answer to another member: decimal milliseconds, or nothing while the time here is not confirmed. */
+export function encodeTime(clock: Pick<ClusterClock, "confirmedMs">): Uint8Array {
+  return Buffer.from(String(clock.confirmedMs() ?? ""));
+}
+
+function decodeTime(answer: Uint8Array | null): readonly number[] {
+  const text = answer === null ? "" : Buffer.from(answer).toString("latin1");
+  return /^\d{1,14}$/.test(text) ? [Number(text)] : [];
+}
