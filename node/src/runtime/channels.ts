@@ -6,7 +6,7 @@ import { memberOf } from "../consensus/state/roster.ts";
 import { describe, reasonOf } from "../errors.ts";
 import { trackAttesting } from "./attesting.ts";
 import { CallError, type Calls } from "./calls/calls.ts";
-import { clockService, encodeTime } from "./clock/clockMonitor.ts";
+import { clockService, confirmTime, encodeTime } from "./clock/clockMonitor.ts";
 import { statementOf } from "./contract/statements.ts";
 import type { Member, MemberOptions } from "./member.ts";
 import type { ChainView, PeerAddress, PeerEvents, PeerRequest, PeerResponse } from "./ports.ts";
@@ -46,7 +46,7 @@ export function bootsInUse({ setup, peers, membership, view }: Replica): Readonl
 export function peerEventsFor(
   runner: Runner,
   calls: Calls,
-  options: MemberOptions & Pick<Member, "clock">,
+  options: MemberOptions & Pick<Member, "clock" | "peers">,
 ): PeerEvents {
   const { log, hurryView, refreshView, recoverVoter, count } = options;
   const deliver = (from: Boot, message: Message) =>
@@ -76,6 +76,7 @@ export function peerEventsFor(
     connected(to) {
       hurryView();
       runner.input({ kind: "connected", boot: to });
+      void confirmTime({ ...options, runner });
     },
     disconnected(to) {
       hurryView();

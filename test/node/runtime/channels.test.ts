@@ -6,11 +6,12 @@ import { type MemberId, mandate } from "../../../node/src/consensus/state/ids.ts
 import type { Calls } from "../../../node/src/runtime/calls/calls.ts";
 import { peerEventsFor } from "../../../node/src/runtime/channels.ts";
 import type { MemberOptions } from "../../../node/src/runtime/member.ts";
+import type { Peers } from "../../../node/src/runtime/ports.ts";
 import type { Runner } from "../../../node/src/runtime/runner.ts";
 import { recordingCount, recordingLog } from "../../support/recorders.ts";
 import { a, b, c, d } from "../consensus/boots.ts";
 import { rosterOfBoots, viewOf, voteOf } from "../consensus/support.ts";
-import { startMachine } from "./clock/machine.ts";
+import { dayMs, startMachine } from "./clock/machine.ts";
 
 const view = viewOf(rosterOfBoots([a, b, c]), 5, a);
 
@@ -26,7 +27,11 @@ async function hear(vote: NoConfidence | Removal, signer: MemberId | null) {
     recoverVoter: async () => signer,
   };
   const { clock } = startMachine();
-  peerEventsFor(runner, {} as Calls, { ...(options as MemberOptions), clock }).message(b, vote);
+  peerEventsFor(runner, {} as Calls, {
+    ...(options as MemberOptions),
+    clock,
+    peers: () => null,
+  }).message(b, vote);
   await turn();
   return { inputs: input.mock.calls.flat(), refreshes: refreshView.mock.calls.length, counted };
 }
@@ -63,4 +68,23 @@ describe.each([
       expect(await hear(early, b.member)).toEqual({ ...dropped, refreshes: 1 });
     }
   });
+});
+
+test("a member that starts with a wrong clock takes the others' time as soon as a channel opens", async () => {
+  function eventsOf({ clock }: ReturnType<typeof startMachine>, request?: Peers["request"]) {
+    const membership = { valid: new Map(), outgoing: new Map() };
+    const replica = () => ({ view, membership, setup: { self: a } });
+    const runner = { input: vi.fn(), replica } as unknown as Runner;
+    const options = { hurryView: vi.fn() } as unknown as MemberOptions;
+    return peerEventsFor(runner, {} as Calls, {
+      ...options,
+      clock,
+      peers: () => ({ request }) as Peers,
+    });
+  }
+  const [right, wrong] = [startMachine(), startMachine(-400 * dayMs)];
+  right.clock.notePendingBlock(right.time.trueMs);
+  eventsOf(wrong, (_to, request) => eventsOf(right).request(a, request)).connected(b);
+  await turn();
+  expect(wrong.errorMs()).toBe(0);
 });

@@ -42,8 +42,7 @@ export function createClockMonitor(options: ClockMonitorOptions): () => Promise<
 
   async function checkMembers(): Promise<void> {
     membersRound = round + membersEveryRounds;
-    const answers = await options.askMembers();
-    clock.noteMembers(answers.flatMap(decodeTime), answers.length);
+    noteAnswers(clock, await options.askMembers());
   }
 
   async function checkChain(): Promise<void> {
@@ -66,12 +65,28 @@ export function createClockMonitor(options: ClockMonitorOptions): () => Promise<
   return async () => {
     round += 1;
     const isInDoubt = clock.needsEvidence();
+    const isUnconfirmed = clock.confirmedMs() === null;
     logChange();
     await Promise.all([
-      isInDoubt || round >= membersRound ? checkMembers() : null,
+      isInDoubt || isUnconfirmed || round >= membersRound ? checkMembers() : null,
       isInDoubt && round >= chainRound ? checkChain() : null,
     ]);
   };
+}
+
+/**
+ * Call this when a channel opens. A member that has just started may lead a moment later, and needs the others' time
+ * before that.
+ */
+export async function confirmTime(
+  member: Pick<Member, "clock" | "runner" | "peers">,
+): Promise<void> {
+  if (member.clock.confirmedMs() === null)
+    noteAnswers(member.clock, await askMembersForTime(member));
+}
+
+function noteAnswers(clock: ClusterClock, answers: readonly (Uint8Array | null)[]): void {
+  clock.noteMembers(answers.flatMap(decodeTime), answers.length);
 }
 
 /** Asks every other member for its cluster time. */

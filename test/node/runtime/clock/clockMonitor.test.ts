@@ -58,6 +58,16 @@ test("members that are silent, unconfirmed or garbled are no evidence", async ()
   expect(encodeTime(clock)).toHaveLength(0);
 });
 
+test("a member that starts behind the chain asks the others every second until one answers", async () => {
+  let answers = (_trueMs: number): (string | null)[] => [null, null];
+  const { run, readNewBlock, errorMs } = startMonitor(-dayMs, (trueMs) => answers(trueMs));
+  readNewBlock();
+  await run(2);
+  answers = rightAnswers;
+  await run(1);
+  expect(errorMs()).toBe(0);
+});
+
 test("without other members, the pending block confirms the time after a start and a suspension", async () => {
   const { time, clock, run, suspend, errorMs } = startMonitor(0, () => []);
   await run(20);
