@@ -191,6 +191,12 @@ test("8.6 a vote with a deadline that is past, or far ahead, is not counted", ()
   ]);
 });
 
+test("8.6 a vote that was signed by a clock that was ahead is signed again after its correction", () => {
+  const ahead = signed(voteOf(1, b, seconds + 172_800));
+  const { effects } = takeAll(doubting(b), [ahead, tick(3_000)]);
+  expect(ofKind(effects, "sign-vote")[0]?.deadline).toBeLessThanOrEqual(seconds + 300);
+});
+
 /** `self` has received these members' votes for B, and signs its own last; all at 2001 ms. */
 function agreedAt(self: Boot, voters: readonly Boot[]) {
   const heard = voters.map((from) => hear(from, voteOf(1, b, deadline)));
