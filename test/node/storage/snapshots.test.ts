@@ -63,6 +63,16 @@ test("what a snapshot makes superfluous is deleted, whole segments at a time", a
   });
 });
 
+test("a snapshot keeps the beginnings that its log has superseded", async () => {
+  const directory = temporaryFolder();
+  const { journal } = await openNoting(directory);
+  const plain = snapshotAt(firstEntries(3)[2] ?? expect.fail());
+  const snapshot = { ...plain, membership: { ...plain.membership, superseded: [plain.at.hash] } };
+  await journal.write([{ kind: "install", snapshot }]);
+  await journal.close();
+  expect((await openNoting(directory)).journal.recovered.snapshot).toEqual(snapshot);
+});
+
 test("a state of many pieces comes back byte by byte", async () => {
   const directory = temporaryFolder();
   const { journal } = await openNoting(directory);

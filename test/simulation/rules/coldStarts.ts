@@ -84,4 +84,27 @@ export const coldStartRules: readonly Rule[] = [
     ],
     threatens: "safety",
   },
+  {
+    name: "a cold start needs an intact disk in every quorum",
+    section: "10.11",
+    edits: [
+      {
+        file: "leadership/takeover.ts",
+        find: "cold && !isInEveryQuorum(joint, withIntactDisks(valid))",
+        replace: "false",
+      },
+      {
+        file: "leadership/stepDown.ts",
+        find: "findBlockingDisks(replica).length > 0",
+        replace: "false",
+      },
+    ],
+    threatens: "safety",
+  },
+  {
+    name: "a log from before a committed cold start does not win",
+    section: "10.12",
+    edits: [{ file: "state/greatestLog.ts", find: "later.size === 0", replace: "true" }],
+    threatens: "safety",
+  },
 ];

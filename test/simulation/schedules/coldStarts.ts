@@ -1,9 +1,13 @@
 /** Clusters that lost most of their state. */
 
 import assert from "node:assert/strict";
-import { candidacyOf } from "../../../node/src/consensus/state/replica.ts";
+import type { Input } from "../../../node/src/consensus/input.ts";
+import { mandate, term } from "../../../node/src/consensus/state/ids.ts";
+import { candidacyOf, type Replica } from "../../../node/src/consensus/state/replica.ts";
+import { step } from "../../../node/src/consensus/step.ts";
 import type { SetStage } from "../stage.ts";
-import { blankDisk, copyOf } from "../world/disk.ts";
+import { applyWrite, blankDisk, copyOf, type Disk } from "../world/disk.ts";
+import { join } from "../world/operators.ts";
 import { removeAtOnce } from "./members.ts";
 
 const [a, b, c] = [0, 1, 2];
@@ -78,4 +82,80 @@ export function rollbackBehindAnchor(set: SetStage): void {
   stage.start(b, kept[b] ?? assert.fail("there is no disk of B"));
   stage.untilWell();
   stage.expectValue(8, [a, b, c]);
+}
+
+/** A and B commit a write without C. After a power failure both disks lack it, and know that they have lost data. */
+export function damagedQuorum(set: SetStage): void {
+  const stage = set(3);
+  assert.equal(stage.increment(a, 1), 1);
+  const mend = stage.part([c], [a, b]);
+  const kept = stage.process(a).disk.entries.length;
+  assert.equal(stage.increment(a, 10), 11);
+  const [diskOfA, diskOfB, diskOfC] = [stage.crash(a), stage.crash(b), stage.crash(c)];
+  const damaged = (disk: Disk, digit: string): Disk => ({
+    ...disk,
+    entries: disk.entries.slice(0, kept),
+    damage: { id: digit.repeat(16), isAccepted: false },
+  });
+  mend();
+  stage.start(a, damaged(diskOfA, "a"));
+  stage.start(b, damaged(diskOfB, "b"));
+  stage.start(c, diskOfC);
+  stage.run(200);
+  assert.equal(stage.world.chain.head().coldMandate, 0);
+
+  // B's disk is repaired. A's mark alone stops nothing, and goes once A is normal.
+  stage.crash(b);
+  stage.start(b, diskOfB);
+  stage.untilWell();
+  stage.expectValue(11, [a, b, c]);
+  stage.until("A's mark is gone", () => stage.process(a).disk.damage === null);
+}
+
+/**
+ * A is the only member. Its host keeps A1 apart, starts A2, and raises A1's term. B and C join. After a power failure, A
+ * comes back with A1's disk.
+ */
+export function keptFirstProcess(set: SetStage): void {
+  const stage = set(1, { siteCount: 3 });
+  const { world } = stage;
+  assert.equal(stage.increment(a, 1), 1);
+  const first = stage.process(a).replica();
+  const disk = stage.crash(a);
+  const keptDisk = copyOf(disk);
+  leadFurtherMandates(first, keptDisk, 20);
+  stage.start(a, disk);
+  stage.untilWell();
+  for (const host of world.hosts.slice(1)) join(world, host, "kept");
+  stage.until("B and C are members", () => world.chain.head().roster.members.length === 3);
+  stage.untilWell();
+  assert.equal(stage.increment(a, 10), 11);
+  assert.ok((keptDisk.entries.at(-1)?.term ?? 0) > stage.process(a).replica().log.last.term);
+
+  stage.crash(a);
+  const [diskOfB, diskOfC] = [stage.crash(b), stage.crash(c)];
+  stage.start(a, keptDisk);
+  stage.start(b, diskOfB);
+  stage.start(c, diskOfC);
+  stage.untilWell();
+  stage.expectValue(11, [a, b, c]);
+}
+
+/** Shows a sole member further mandates of itself. It runs outside the world, where the oracle would see a fork. */
+function leadFurtherMandates(from: Replica, disk: Disk, count: number): void {
+  const view = from.view ?? assert.fail("expected a view");
+  let replica = from;
+  function take(input: Input): void {
+    const taken = step(replica, input);
+    replica = taken.replica;
+    const writes = taken.effects.flatMap((one) => (one.kind === "persist" ? one.writes : []));
+    if (writes.length === 0) return;
+    for (const write of writes) applyWrite(disk, write);
+    const { index: lastIndex, hash: lastHash } = replica.log.last;
+    const promisedTerm = replica.promised?.term ?? term(0);
+    take({ kind: "persisted", promisedTerm, lastIndex, lastHash });
+  }
+  for (let more = 1; more <= count; more += 1) {
+    take({ kind: "view", view: { ...view, mandate: mandate(view.mandate + more) } });
+  }
 }

@@ -6,7 +6,13 @@
 import { Violation } from "../oracle/violation.ts";
 import { type SetStage, type Stage, setStage } from "../stage.ts";
 import { refusedMembers } from "./attestation.ts";
-import { coldStartDuringRemoval, majorityColdStart, rollbackBehindAnchor } from "./coldStarts.ts";
+import {
+  coldStartDuringRemoval,
+  damagedQuorum,
+  keptFirstProcess,
+  majorityColdStart,
+  rollbackBehindAnchor,
+} from "./coldStarts.ts";
 import { forgetfulPromise, replacedBootPromises, twoBootsOfOneLeader } from "./forgetful.ts";
 import { formerBootsAware, formerBootsUnaware, removalsTakenBack } from "./formerBoots.ts";
 import {
@@ -64,6 +70,8 @@ export const schedules: Readonly<Record<string, Schedule>> = {
   "a leader is cut off from the majority with another member": leaderInMinority,
   "a cluster begins on a slow chain": genesisOnSlowChain,
   "a rollback of all disks behind the anchor is detected": rollbackBehindAnchor,
+  "both disks that hold a write are damaged": damagedQuorum,
+  "a host keeps the process from when its member was the only one": keptFirstProcess,
 };
 
 /**

@@ -9,9 +9,11 @@ import { createMemberNames } from "../../../../node/src/runtime/contract/memberN
 import type { Member } from "../../../../node/src/runtime/member.ts";
 import { type NodeState, newNodeState } from "../../../../node/src/runtime/nodeState.ts";
 import type { ChainView, MemberRecord, Peers } from "../../../../node/src/runtime/ports.ts";
+import { createDamagedDisksLog } from "../../../../node/src/runtime/report/damagedDisks.ts";
 import { createDependencies } from "../../../../node/src/runtime/report/dependencies.ts";
 import { healthOf, statusOf } from "../../../../node/src/runtime/report/report.ts";
 import { sha256Chain } from "../../../../node/src/storage/digest.ts";
+import { recordingLog } from "../../../support/recorders.ts";
 import {
   addressIn,
   certificateBy,
@@ -280,6 +282,32 @@ function outage(status: Status, answering: readonly (readonly [slot: number, sta
   });
   return { ...alone, status, awakeMs: nowMs, peers: new Map(peers) };
 }
+
+test("a node whose cold start waits for damaged disks names them and the remedy, and logs that once", () => {
+  const restarted = outage("recovering", [
+    [1, "recovering"],
+    [2, "recovering"],
+  ]);
+  const peer = restarted.peers.get(otherSeat.bootKey) ?? expect.unreachable();
+  const report = { ...(peer.report ?? expect.unreachable()), damageId: "b".repeat(16) };
+  const peers = new Map(restarted.peers).set(otherSeat.bootKey, { ...peer, report });
+  const replica = { ...restarted, peers, damage: { id: "a".repeat(16), isAccepted: false } };
+  const nodeState = stationWith(replica, [viewWith(all)]);
+
+  const { waitingFor } = statusOf(nodeState, nowMs);
+  expect(waitingFor).toMatch(/^an operator: data was lost on .* ACCEPT_DATA_LOSS=a{16},b{16}$/);
+  expect(reasonOf(nodeState)).toContain(waitingFor);
+  const { log, lines } = recordingLog();
+  const { sweep } = createDamagedDisksLog({ log, names: nodeState.names }, () => replica);
+  sweep(null);
+  sweep(null);
+  expect(lines).toMatchObject([
+    { level: "error", sentence: `the cluster waits for ${waitingFor}` },
+  ]);
+
+  const withOneDamaged = stationWith({ ...replica, damage: null }, [viewWith(all)]);
+  expect(statusOf(withOneDamaged, nowMs).waitingFor).toBeUndefined();
+});
 
 test("after an outage a node names the members that it waits for, and what ends the waiting", () => {
   const waitingFor = (replica: Replica, view = viewWith(all)) => {

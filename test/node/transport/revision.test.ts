@@ -1,0 +1,78 @@
+import { createServer } from "node:tls";
+import { expect, onTestFinished, test } from "vitest";
+import type { Message } from "../../../node/src/consensus/message.ts";
+import { hash, mandate, term } from "../../../node/src/consensus/state/ids.ts";
+import { createFrameReader, readParts, writeFrame } from "../../../node/src/transport/frame.ts";
+import { createBootIdentity, tlsOptions } from "../../../node/src/transport/identity.ts";
+import { listenLocally } from "../../support/servers.ts";
+import { membership, treeOf } from "../storage/sample.ts";
+import { helloOf } from "./stranger.ts";
+import { alice, bob, cluster, eventually, introduce, proofOf, startPeer } from "./support.ts";
+
+const beginning = hash("1".repeat(64));
+const superseded = [hash("2".repeat(64))];
+const last = { index: 1, term: term(2), hash: beginning };
+const log = {
+  status: "recovering",
+  last,
+  beginning,
+  commitIndex: 0,
+  damageId: "0123456789abcdef",
+  superseded,
+} as const;
+const messages: readonly Message[] = [
+  { kind: "report", mandate: mandate(1), promisedTerm: term(2), clusterVersionMax: 2, ...log },
+  { kind: "promise", term: term(2), ...log },
+  {
+    kind: "snapshot-chunk",
+    term: term(2),
+    mandate: mandate(1),
+    rosterHash: beginning,
+    at: last,
+    membership: { ...membership, superseded },
+    tree: treeOf(1),
+    offset: 0,
+    totalBytes: 1,
+    bytes: Uint8Array.of(7),
+  },
+];
+
+/** The header of a hello, as revision 0 writes it. */
+const formerHeader = `{"kind":"hello","version":6,"chainId":${cluster.chainId},"contract":"${cluster.contract}"}`;
+
+test("members of this release get the damage id and the superseded beginnings", async () => {
+  const [a, b] = [await startPeer(alice), await startPeer(bob)];
+  await introduce(a, b);
+  for (const message of messages) a.peers.send(b.boot, message);
+
+  await eventually(() => b.messages.length === messages.length);
+  expect(b.messages.map(({ message }) => message)).toEqual(messages);
+});
+
+test("a hello has no field or version that a member of revision 0 would refuse", async () => {
+  const hello = helloOf(proofOf(alice, await createBootIdentity()));
+  expect(readParts(hello.subarray(4))).toHaveProperty("header", JSON.parse(formerHeader));
+});
+
+test("a member of revision 0 gets the messages without the fields that it would refuse", async () => {
+  const identity = await createBootIdentity();
+  const hello = writeFrame(formerHeader, [Buffer.from(JSON.stringify(proofOf(bob, identity)))]);
+  const frames: string[] = [];
+  const server = createServer(tlsOptions(identity), (socket) => {
+    onTestFinished(() => void socket.destroy());
+    const reader = createFrameReader(1_000_000, (body) => {
+      frames.push(Buffer.from(body).toString());
+      return null;
+    });
+    socket.on("error", () => {});
+    socket.once("data", () => socket.write(hello));
+    socket.on("data", (chunk: Buffer) => reader.push(chunk));
+  });
+  const a = await startPeer(alice);
+  a.peers.setRoster([{ member: bob, peerEndpoint: `127.0.0.1:${await listenLocally(server)}` }]);
+  await eventually(() => a.connected.length === 1);
+
+  for (const message of messages) a.peers.send({ member: bob, bootKey: identity.bootKey }, message);
+  await eventually(() => messages.every(({ kind }) => frames.join().includes(`"kind":"${kind}"`)));
+  expect(frames.join()).not.toMatch(/damageId|superseded/);
+});
