@@ -4,6 +4,7 @@
  */
 
 import { execFileSync, spawnSync } from "node:child_process";
+import { existsSync } from "node:fs";
 import { symlink } from "node:fs/promises";
 import { createRequire } from "node:module";
 import { join, resolve } from "node:path";
@@ -15,6 +16,7 @@ import type { AdaptNode } from "../../scripts/testbed/cluster/context.ts";
 import type { Cluster } from "../../scripts/testbed/cluster/handle.ts";
 import { startCluster } from "../../scripts/testbed/cluster/launch.ts";
 import { findBasePort } from "../../scripts/testbed/cluster/ports.ts";
+import { flipBit } from "../node/storage/sample.ts";
 import { type Counter, getJson, increment, type Status, startLoad } from "../support/clients.ts";
 import { temporaryFolder } from "../support/folders.ts";
 
@@ -45,9 +47,12 @@ test("nodes of the last release are replaced one by one under load, and nothing 
 
   const increments = startLoad(urls, 3);
   const flagWrites = startFlagWrites(urls);
-  async function update(position: number): Promise<void> {
+  async function update(position: number, disk: "intact" | "damaged" = "intact"): Promise<void> {
+    const snapshot = join(cluster.nodes[position]?.dataDir ?? "", "snapshot");
+    await expect.poll(() => existsSync(snapshot)).toBe(true);
     updated.add(position);
     await cluster.kill(position, "SIGTERM");
+    if (disk === "damaged") flipBit(snapshot, 100);
     await cluster.restart(position);
     await cluster.waitUntilServing(120_000);
   }
@@ -62,7 +67,8 @@ test("nodes of the last release are replaced one by one under load, and nothing 
   await expectProgress();
   // An old node leads a new one, then a new one leads an old one.
   const leader = await leaderOf(cluster);
-  await update((leader + 1) % 3);
+  // Old members would close the channel of a new one that told them of its disk's mark.
+  await update((leader + 1) % 3, "damaged");
   await expectProgress();
   await update(leader);
   await moveLeader(cluster, leader);
