@@ -46,11 +46,12 @@ const faults: Readonly<Record<string, Fault>> = {
     slowDisk(machine, drawDurationMs(), random().pick([50, 300, 2_000])),
   "full disk": (_clients, machine) => fillDisk(machine, drawDurationMs()),
   "failing disk": (_clients, machine) => failDisk(machine, drawDurationMs()),
-  async "wrong clock"(_clients, { running }) {
-    if (running === null) return;
-    running.process.clockOffsetMs = random().pick([-1, 1]) * random().pick([60_000, 172_800_000]);
-    await sleep(drawDurationMs());
-    running.process.clockOffsetMs = 0;
+  async "wrong clock"({ cluster }, machine) {
+    const errorMs = random().pick([-1, 1]) * random().pick([30_000, 172_800_000]);
+    const machines = random().chance(0.5) ? cluster.machines : [machine];
+    for (const { wallClock } of machines) wallClock.errorMs = errorMs;
+    await sleep(2 * drawDurationMs());
+    for (const { wallClock } of machines) wallClock.errorMs = 0;
   },
   async "chain down"({ cluster }) {
     cluster.chain.isDown = true;
@@ -97,7 +98,7 @@ async function restart(
   await Promise.all(starts);
 }
 
-/** Spares the last write of each file: no journal can tell damage there from a write that was cut short. */
+/** Spares the last write of each file: damage there cannot always be told from a write that was cut short. */
 function flipBit(machine: Machine): void {
   const files = [...machine.disk.files].filter(
     ([path, { size, lastWriteAt }]) =>

@@ -50,7 +50,7 @@ export const fixes: readonly Fix[] = [
     edits: [
       {
         file: "commands/etcd/leases.ts",
-        find: "transaction.leaseTimes.renew(lease, ttl);",
+        find: "renew(transaction, lease, ttl);",
         replace: "",
       },
     ],

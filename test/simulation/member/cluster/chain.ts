@@ -80,6 +80,12 @@ export function connectChain(chain: SimulatedChain, sender: MemberId): Chain {
   };
 }
 
+export function readPendingBlock(chain: SimulatedChain): Promise<{ readonly timestamp: string }> {
+  return callEndpoint(chain, 10, () => {
+    return { timestamp: `0x${Math.floor((epochMs + nowMs()) / 1_000).toString(16)}` };
+  });
+}
+
 function callEndpoint<Result>(chain: SimulatedChain, delayMs: number, call: () => Result) {
   const caller = currentProcess();
   return new Promise<Result>((resolve, reject) => {

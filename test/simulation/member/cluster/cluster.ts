@@ -24,6 +24,7 @@ import { type Node, startNode } from "./node.ts";
 export type Machine = {
   readonly site: number;
   readonly disk: VirtualDisk;
+  readonly wallClock: Process["wallClock"];
   /** The number of processes that it has started. */
   boots: number;
   running: Running | null;
@@ -56,6 +57,7 @@ export function startCluster(scenario: Scenario, onMember: (member: Member) => v
     return {
       site,
       disk: new VirtualDisk(scenario.writeMs),
+      wallClock: { errorMs: 0 },
       boots: 0,
       running: null,
       isDamaged: false,
@@ -67,9 +69,9 @@ export function startCluster(scenario: Scenario, onMember: (member: Member) => v
   function start(machine: Machine): void {
     if (machine.running !== null) return;
     machine.boots += 1;
-    const { site, boots, disk } = machine;
+    const { site, boots, disk, wallClock } = machine;
     const stepMs = scenario.stepMs * (0.5 + random().float());
-    const process = createProcess({ name: `${letterAt(site)}${boots}`, stepMs, disk });
+    const process = createProcess({ name: `${letterAt(site)}${boots}`, stepMs, disk, wallClock });
     const running: Running = { process, node: null, onEnd: new Set() };
     machine.running = running;
 

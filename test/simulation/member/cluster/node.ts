@@ -7,6 +7,11 @@ import type { Setup } from "../../../../node/src/consensus/state/replica.ts";
 import { createService } from "../../../../node/src/runtime/calls/answers.ts";
 import { isCalm } from "../../../../node/src/runtime/calls/leading.ts";
 import {
+  askMembersForTime,
+  checkEveryMs,
+  createClockMonitor,
+} from "../../../../node/src/runtime/clock/clockMonitor.ts";
+import {
   type ClientWork,
   clientWork,
   createClientWork,
@@ -23,7 +28,13 @@ import type { Scenario } from "../scenario.ts";
 import { randomBytes } from "../system/crypto.ts";
 import { dataDirectory } from "../system/fs.ts";
 import { currentProcess, note, type Process } from "../system/scheduler.ts";
-import { connectChain, recoverSigner, type SimulatedChain, sign } from "./chain.ts";
+import {
+  connectChain,
+  readPendingBlock,
+  recoverSigner,
+  type SimulatedChain,
+  sign,
+} from "./chain.ts";
 import type { Network } from "./network.ts";
 
 export type NodeOptions = {
@@ -131,6 +142,13 @@ async function join(options: NodeOptions, nodeState: ReturnType<typeof newNodeSt
     onError: ignore,
     signal: new AbortController().signal,
   });
+  const checkClock = createClockMonitor({
+    clock: member.clock,
+    askMembers: () => askMembersForTime(member),
+    rpc: () => readPendingBlock(options.chain),
+    log,
+  });
+  setInterval(checkClock, checkEveryMs);
   if (options.isFirst) member.onRegistered();
   return { member, journal };
 }

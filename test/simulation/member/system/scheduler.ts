@@ -15,8 +15,7 @@ export type Process = {
   /** The time that passes with each reading of the monotonic clock. It stands for the work in between. */
   readonly stepMs: number;
   readonly disk: VirtualDisk | null;
-  /** The error of its wall clock. */
-  clockOffsetMs: number;
+  readonly wallClock: { errorMs: number };
   /** It runs no task before this time. */
   busyUntilMs: number;
   /** Infinity while it lives. What it did at a later time is undone. */
@@ -34,14 +33,20 @@ let trace: string[] | null = null;
 let stop: (error?: unknown) => void = () => undefined;
 
 /** The clients, the network, the chain and the oracle. Its work takes no time. */
-export const outside = createProcess({ name: "", stepMs: 0, disk: null });
+export const outside = createProcess({
+  name: "",
+  stepMs: 0,
+  disk: null,
+  wallClock: { errorMs: 0 },
+});
 let current = outside;
 
-export function createProcess(given: Pick<Process, "name" | "stepMs" | "disk">): Process {
+export function createProcess(
+  given: Pick<Process, "name" | "stepMs" | "disk" | "wallClock">,
+): Process {
   return {
     ...given,
     startedMs: queue.nowMs(),
-    clockOffsetMs: 0,
     busyUntilMs: 0,
     endedMs: Number.POSITIVE_INFINITY,
     waiting: [],

@@ -65,7 +65,7 @@ export function replaceGlobals(): void {
     spend(stepMs);
     return nowMs() - startedMs;
   };
-  Date.now = () => Math.floor(epochMs + nowMs() + currentProcess().clockOffsetMs);
+  Date.now = () => Math.floor(epochMs + nowMs() + currentProcess().wallClock.errorMs);
   Math.random = () => random().float();
   AbortSignal.timeout = (delayMs) => {
     const controller = new AbortController();
