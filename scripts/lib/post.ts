@@ -3,7 +3,7 @@ import { request as requestTo } from "node:http";
 import type { SecureContext } from "node:tls";
 import { answerTo, bodyOf } from "../../node/src/runtime/calls/answerTo.ts";
 import { printable } from "../../node/src/runtime/lib/printable.ts";
-import { speakTo } from "./speakTo.ts";
+import { speakTo, type Whom } from "./speakTo.ts";
 
 const answerBytesMax = 1_048_576;
 const answerMsMax = 30_000;
@@ -22,12 +22,20 @@ export async function post(
   secureContext?: SecureContext,
 ): Promise<unknown> {
   const signal = AbortSignal.timeout(answerMsMax);
+  return exchange(url, body, { pin, signal, secureContext }).catch((cause: unknown) => {
+    if (!signal.aborted) throw cause;
+    const remedy = "expected a member that serves";
+    throw new Error(`${url.origin}: no answer in ${answerMsMax} ms: ${remedy}`, { cause });
+  });
+}
+
+async function exchange(url: URL, body: object, whom: Whom): Promise<unknown> {
+  const { signal } = whom;
   const text = JSON.stringify(body);
   const length = Buffer.byteLength(text);
   const headers = { host: url.host, "content-type": "application/json", "content-length": length };
   const options = { method: "POST", path: url.pathname, headers, signal };
-  const socket =
-    url.protocol === "https:" ? await speakTo(url, { pin, signal, secureContext }) : null;
+  const socket = url.protocol === "https:" ? await speakTo(url, whom) : null;
   const request =
     socket === null
       ? requestTo(url, options)
