@@ -92,7 +92,7 @@ export async function openTunnel(
     const speaker = identity();
     const checks = members.map(async (member) => {
       const reason = await checkPinned(member, speaker).catch((error: unknown) => {
-        if (!(error instanceof OtherKeyError)) return reasonOf(error);
+        if (!(error instanceof OtherKeyError)) return reasonOf((error as Error).cause ?? error);
         // A look that is under way may have seen the old key.
         if (looking === null && otherKeys.get(member.endpoint) !== error.message) {
           otherKeys.set(member.endpoint, error.message);
