@@ -9,12 +9,13 @@ import { create } from "../../../../node/src/commands/etcd/message.ts";
 import * as schema from "../../../../node/src/commands/etcd/schema.ts";
 import { bytesOf, startingWith } from "../../../../node/src/store/bytes.ts";
 import type { Random } from "../../../lib/random.ts";
+import { becomes } from "../../../lib/wait.ts";
 import type { SubjectNode } from "../../../testbed/subject.ts";
 import type { LongRead } from "../judge/longReads.ts";
 import { ask } from "./etcd.ts";
 
 export type LongReadClient = {
-  /** Reads and compacts, round after round, until `signal` is aborted. */
+  /** Reads and compacts, round after round, until `signal` is aborted. A round that has begun is finished. */
   run(random: Random, signal: AbortSignal): Promise<void>;
   readonly reads: readonly LongRead[];
 };
@@ -30,7 +31,8 @@ const prefix = "chaos/long/";
 const operationsMax = 128;
 const blockCount = 16;
 const keyCount = blockCount * operationsMax;
-const pollMs = 20;
+const retryMs = 20;
+const watchedWithinMs = 10_000;
 
 const txn = { path: "kv/txn", request: schema.txnRequest, response: schema.txnResponse };
 const range = { path: "kv/range", request: schema.rangeRequest, response: schema.rangeResponse };
@@ -43,36 +45,35 @@ const compact = {
 type Running = LongReadOptions & {
   readonly reads: LongRead[];
   readonly random: Random;
-  readonly signal: AbortSignal;
 };
 
 export function createLongReadClient(options: LongReadOptions): LongReadClient {
   const reads: LongRead[] = [];
-  let writtenBlocks = 0;
+  const unwritten = new Set(Array.from({ length: blockCount }, (_, block) => block));
   return {
     reads,
     async run(random, signal) {
-      const running = { ...options, reads, random, signal };
-      while (!signal.aborted) {
-        if (writtenBlocks === blockCount) await runRound(running);
-        else if ((await putBlock(running, writtenBlocks)) !== null) writtenBlocks += 1;
-      }
+      const running = { ...options, reads, random };
+      do {
+        const writes = [...unwritten].map(async (block) => {
+          if ((await putBlock(running, block)) !== null) unwritten.delete(block);
+        });
+        await Promise.all(writes);
+        if (unwritten.size === 0) await runRound(running);
+      } while (!signal.aborted);
     },
   };
 }
 
 async function runRound(running: Running): Promise<void> {
-  const { nodes, random, signal, watchedRevision } = running;
+  const { nodes, random, watchedRevision } = running;
   const block = random.integer(0, blockCount - 1);
   const old = await putBlock(running, block);
   const overwritten = await putBlock(running, block);
   if (old === null || overwritten === null) return;
   // The changes of the compacted revision itself are kept for watches, so go one further.
   const revision = overwritten + 1;
-  while (watchedRevision() < revision) {
-    if (signal.aborted) return;
-    await delay(pollMs);
-  }
+  if (!(await becomes(() => watchedRevision() >= revision, watchedWithinMs))) return;
 
   let isCompacted = false;
   const readers = nodes.flatMap((node) =>
@@ -98,7 +99,7 @@ async function putBlock({ nodes, random }: Running, block: number): Promise<numb
   });
   const reply = await ask(random.pick(nodes).url, txn, { success });
   if (reply.outcome === "ok") return reply.answer.header?.revision ?? null;
-  await delay(pollMs);
+  await delay(retryMs);
   return null;
 }
 
