@@ -5,6 +5,7 @@
  */
 import type { Disk, DiskFile } from "./disk.ts";
 
+/** Small, so that the entries are not delayed by a piece that is being written. */
 const zeros = Buffer.alloc(131_072);
 
 export type Spare = {
@@ -17,9 +18,10 @@ export type Spare = {
 
 export function spareSegment(disk: Disk, path: string, sizeBytes: number): Spare {
   let prepared: Promise<DiskFile> | null = null;
+  let isAwaited = false;
 
   function prepare(): Promise<DiskFile> {
-    prepared ??= makeSpare(disk, path, sizeBytes);
+    prepared ??= makeSpare(disk, path, sizeBytes, () => isAwaited);
     // `take` reports a failure. Until then nobody depends on the file.
     prepared.catch(() => undefined);
     return prepared;
@@ -29,8 +31,11 @@ export function spareSegment(disk: Disk, path: string, sizeBytes: number): Spare
     prepare: () => void prepare(),
     take() {
       const taken = prepare();
+      isAwaited = true;
       prepared = null;
-      return taken;
+      return taken.finally(() => {
+        isAwaited = false;
+      });
     },
     async close() {
       const file = await prepared?.catch(() => null);
@@ -41,11 +46,24 @@ export function spareSegment(disk: Disk, path: string, sizeBytes: number): Spare
   };
 }
 
-async function makeSpare(disk: Disk, path: string, sizeBytes: number): Promise<DiskFile> {
+/**
+ * @param isAwaited whether entries wait for the file. The rest is then written at once: many small writes would take
+ * minutes on a slow disk, and one turn each of a busy event loop.
+ */
+async function makeSpare(
+  disk: Disk,
+  path: string,
+  sizeBytes: number,
+  isAwaited: () => boolean,
+): Promise<DiskFile> {
   const file = await disk.open(path, "empty");
   try {
-    for (let at = 0; at < sizeBytes; at += zeros.length) {
-      await file.write(zeros.subarray(0, Math.min(zeros.length, sizeBytes - at)), at);
+    for (let at = 0; at < sizeBytes; ) {
+      const leftBytes = sizeBytes - at;
+      // The first piece is always small, so that repeated attempts on a full disk cost little.
+      const piece = at > 0 && isAwaited() ? Buffer.alloc(leftBytes) : zeros.subarray(0, leftBytes);
+      await file.write(piece, at);
+      at += piece.length;
     }
     return file;
   } catch (error) {
