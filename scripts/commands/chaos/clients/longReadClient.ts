@@ -15,7 +15,7 @@ import type { LongRead } from "../judge/longReads.ts";
 import { ask } from "./etcd.ts";
 
 export type LongReadClient = {
-  /** Reads and compacts, round after round, until `signal` is aborted. A round that has begun is finished. */
+  /** Reads and compacts, round after round, until `signal` is aborted. It then still tries to finish one round. */
   run(random: Random, signal: AbortSignal): Promise<void>;
   readonly reads: readonly LongRead[];
 };
@@ -31,6 +31,8 @@ const prefix = "chaos/long/";
 const operationsMax = 128;
 const blockCount = 16;
 const keyCount = blockCount * operationsMax;
+/** On a slow machine, the first tries may end in writes that time out. */
+const triesMin = 4;
 const retryMs = 20;
 const watchedWithinMs = 10_000;
 
@@ -54,13 +56,15 @@ export function createLongReadClient(options: LongReadOptions): LongReadClient {
     reads,
     async run(random, signal) {
       const running = { ...options, reads, random };
-      do {
+      const readsBefore = reads.length;
+      const owesRound = (tries: number) => reads.length === readsBefore && tries < triesMin;
+      for (let tries = 0; !signal.aborted || owesRound(tries); tries += 1) {
         const writes = [...unwritten].map(async (block) => {
           if ((await putBlock(running, block)) !== null) unwritten.delete(block);
         });
         await Promise.all(writes);
         if (unwritten.size === 0) await runRound(running);
-      } while (!signal.aborted);
+      }
     },
   };
 }
