@@ -22,6 +22,8 @@ import { createWaiting, type Trying } from "./waiting.ts";
 export type DutiesOptions = {
   readonly services: readonly AnyService[];
   readonly replicated: () => Pick<Replicated, "read">;
+  /** Whether this member has applied the entries of all earlier terms. Until then, finished duties look open. */
+  readonly isTermApplied: () => boolean;
   readonly nowMs: () => number;
   /** Milliseconds since the Unix epoch. */
   readonly wallMs: () => number;
@@ -92,7 +94,7 @@ export function createDuties(options: DutiesOptions): Duties {
         [leading, waiting] = [new AbortController(), createWaiting()];
         leadsIn = term;
       }
-      if (term === null) return;
+      if (term === null || !options.isTermApplied()) return;
       const chosen = replicated().read(({ system }, at) => {
         waiting.learn(system, at.system, wallMs());
         return waiting

@@ -1,0 +1,37 @@
+import { expect, test } from "vitest";
+import { bootKey, mandate, memberId, term } from "../../../../node/src/consensus/state/ids.ts";
+import { createDuties } from "../../../../node/src/runtime/hosting/duties.ts";
+import { emptyStore, momentOf } from "../../../../node/src/store/store.ts";
+
+test("a new leader looks for effects only once it has applied the earlier terms, which may have finished them", () => {
+  const store = emptyStore();
+  const state = { isTermApplied: false, reads: 0 };
+  const unused = () => Promise.reject(new Error("the store has no duties"));
+  const duties = createDuties({
+    services: [],
+    replicated: () => ({
+      read(read) {
+        state.reads += 1;
+        return read(store, momentOf(store), () => null);
+      },
+    }),
+    isTermApplied: () => state.isTermApplied,
+    nowMs: () => 0,
+    wallMs: () => 0,
+    carryOut: unused,
+    secretOf: unused,
+    shareWallet: unused,
+    within: (_service, run) => run(),
+    outside: (run) => run(),
+    log: { warn: () => undefined },
+  });
+  const boot = { member: memberId(`0x${"1".repeat(40)}`), bootKey: bootKey("1".repeat(64)) };
+  const serving = { ...boot, term: term(2), mandate: mandate(2), isSelf: true };
+
+  duties.sweep(serving);
+  expect(state.reads).toBe(0);
+
+  state.isTermApplied = true;
+  duties.sweep(serving);
+  expect(state.reads).toBe(1);
+});
