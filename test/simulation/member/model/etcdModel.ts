@@ -17,6 +17,11 @@ import {
   type WatchEvent,
 } from "./api.ts";
 
+type Chosen = {
+  readonly operations: readonly Operation[];
+  readonly branch: Pick<Result, "succeeded">;
+};
+
 export class EtcdModel {
   revision = 1;
   compacted = 0;
@@ -49,12 +54,12 @@ export class EtcdModel {
   /** The answer of a member that is at `revision`, and has compacted nothing. */
   read(request: Range | Txn, revision: number): Result {
     const { operations, branch } = this.choose(request, revision);
-    const ranges = operations.filter((operation): operation is Range => operation.kind === "range");
+    const ranges = operations.filter((operation) => operation.kind === "range");
     return { revision, ...branch, found: ranges.map((range) => this.#range(range, revision)) };
   }
 
   /** The operations that a request executes at `revision`. */
-  choose(request: Operation | Txn, revision: number) {
+  choose(request: Operation | Txn, revision: number): Chosen {
     if (request.kind !== "txn") return { operations: [request], branch: {} };
     const succeeded = request.compare.every(
       ({ key, mod_revision }) => (this.#get(key, revision)?.mod_revision ?? 0) === mod_revision,
