@@ -64,15 +64,27 @@ tests:
       - { series: 'etcd_server_is_leader{job="c",instance="node1"}', values: "1x60" }
       - { series: 'etcd_server_is_leader{job="c",instance="node2"}', values: "0x60" }
       - { series: 'dstack_cluster_last_index{job="c",instance="node1"}', values: "2+1x19 30x40" }
-      - { series: 'etcd_server_proposals_committed_total{job="c",instance="node1"}', values: "1+1x19 20x40" }
+      - {
+          series: 'etcd_server_proposals_committed_total{job="c",instance="node1"}',
+          values: "1+1x19 20x40",
+        }
       - { series: 'dstack_cluster_last_index{job="c",instance="node2"}', values: "20x60" }
-      - { series: 'etcd_server_proposals_committed_total{job="c",instance="node2"}', values: "20x60" }
+      - {
+          series: 'etcd_server_proposals_committed_total{job="c",instance="node2"}',
+          values: "20x60",
+        }
       - { series: 'dstack_cluster_disk_healthy{job="c",instance="node1"}', values: "1x19 0x40" }
       - { series: 'dstack_cluster_disk_healthy{job="c",instance="node2"}', values: "1x60" }
       - { series: 'dstack_cluster_healthy{job="c",instance="node1"}', values: "1x19 0x40" }
       - { series: 'dstack_cluster_raised_alarms{job="c",instance="node1"}', values: "0x19 1x40" }
-      - { series: 'dstack_cluster_wallet_leader_changes{job="c",instance="node1"}', values: "1x19 0x40" }
-      - { series: 'etcd_mvcc_db_total_size_in_use_in_bytes{job="c",instance="node1"}', values: "99x19 101x40" }
+      - {
+          series: 'dstack_cluster_wallet_leader_changes{job="c",instance="node1"}',
+          values: "1x19 0x40",
+        }
+      - {
+          series: 'etcd_mvcc_db_total_size_in_use_in_bytes{job="c",instance="node1"}',
+          values: "99x19 101x40",
+        }
       - { series: 'etcd_server_quota_backend_bytes{job="c",instance="node1"}', values: "100x60" }
     alert_rule_test:
       - { eval_time: 4m, alertname: WritesStuck, exp_alerts: [] }
