@@ -79,7 +79,7 @@ export const takeoverRules: readonly Rule[] = [
     section: "4.9",
     edits: [
       {
-        file: "leadership/takeover.ts",
+        file: "state/greatestLog.ts",
         find: "isGreater(b.last, a.last)",
         replace: "isGreater(a.last, b.last)",
       },
