@@ -12,6 +12,7 @@ import { term } from "../consensus/state/ids.ts";
 import { between } from "../consensus/state/log.ts";
 import type { Replica } from "../consensus/state/replica.ts";
 import type { Snapshot } from "../consensus/state/snapshot.ts";
+import { ClusterError } from "../errors.ts";
 import type { Journal } from "./ports.ts";
 
 export type GroupWriterOptions = {
@@ -59,7 +60,11 @@ export function createGroupWriter(
     const isOutdated = (one: Write) => one.kind === "entries" && one.after < log.before.index;
     if (gathering === null || !gathering.writes.some(isOutdated)) {
       // No message depends on it, and a large one takes time.
-      journal.write(writes).catch(onDefect);
+      journal.write(writes).catch((error: unknown) => {
+        // A node that stops gives up a snapshot that its disk refuses. The log still has the entries.
+        if (!(error instanceof ClusterError && error.fault.code === "storage.closed"))
+          onDefect(error);
+      });
       return;
     }
     const after = snapshot.at.index;

@@ -3,6 +3,7 @@ import { expect, test } from "vitest";
 import type { Send, Write } from "../../../node/src/consensus/effect.ts";
 import { append, compact, logAfter, origin } from "../../../node/src/consensus/state/log.ts";
 import { createGroupWriter, heldSendsMax } from "../../../node/src/runtime/groupWriter.ts";
+import { closedFault } from "../../../node/src/storage/persistence.ts";
 import { temporaryFolder } from "../../support/folders.ts";
 import { b } from "../consensus/boots.ts";
 import { reportOf } from "../consensus/support.ts";
@@ -98,4 +99,23 @@ test("only the newest messages wait", async () => {
   await release(1);
   expect(sent.length).toBeLessThanOrEqual(heldSendsMax);
   expect(sent.at(-1)?.message).toMatchObject({ commitIndex: count });
+});
+
+test("a snapshot that is given up when the journal closes is not a defect, but any other failure is", async () => {
+  const other = new Error("a defect");
+  const errors = [closedFault("data"), other];
+  const defects: unknown[] = [];
+  const writer = createGroupWriter(
+    {
+      journal: { write: () => Promise.reject(errors.shift()) },
+      send: () => undefined,
+      onDefect: (error) => defects.push(error),
+    },
+    () => undefined,
+  );
+  for (const index of [10, 20]) {
+    const writes: Write[] = [{ kind: "snapshot", snapshot: snapshotOf(index), keepAfter: index }];
+    writer.persist({ kind: "persist", writes }, { log: logAfter(origin), promised: null });
+  }
+  await expect.poll(() => defects).toEqual([other]);
 });
