@@ -109,7 +109,8 @@ export async function recoverDamageMark(
  * Reads the log without changing anything. It ends where the data is damaged. A log whose last segments are missing
  * looks like a shorter one: nothing on the disk names them.
  *
- * @returns `damage` as `damageOf` @throws StorageError
+ * @returns `damage` as `damageOf`, or the mark of damage that a node has already removed
+ * @throws StorageError
  */
 export function readLog(
   directory: string,
@@ -122,7 +123,9 @@ export function readLog(
     const sequences = sequencesIn(directory).filter((sequence) => sequence >= firstSequence);
     const scan = scanSegments(directory, sequences, firstSequence);
     const { entries, cut } = replay(scan, stored?.snapshot.at ?? origin, digest);
-    return { stored, entries, damage: damageOf(directory, read === "damaged", cut) };
+    const isMarked = readDamageId(directory) !== null;
+    const earlier = isMarked ? `${directory} has lost data, as its file lost-data.* shows` : null;
+    return { stored, entries, damage: damageOf(directory, read === "damaged", cut) ?? earlier };
   });
 }
 

@@ -9,6 +9,7 @@ import { existsSync, readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { type CommandEntry, createStateMachine } from "../../../node/src/commands/stateMachine.ts";
 import type { Entry } from "../../../node/src/consensus/state/entry.ts";
+import { readDamageId } from "../../../node/src/storage/damageMark.ts";
 import { makeSalt, sha256Bytes, sha256Chain } from "../../../node/src/storage/digest.ts";
 import { StorageError } from "../../../node/src/storage/faults.ts";
 import { readFirstRelease } from "../../../node/src/storage/firstRelease.ts";
@@ -50,7 +51,7 @@ export function isDirectory(path: string): boolean {
  * @param path a node's data directory, or a folder with several
  * @param acceptLoss whether a damaged log is used, as far as it can be read
  * @throws UsageError if there is none; StorageError if a node uses one of them, or it cannot be read; Error if the log
- *   that reaches furthest is damaged
+ *   that reaches furthest is damaged, or most logs are
  */
 export function readDirectory(path: string, acceptLoss: boolean): Stored {
   if (!isDirectory(path)) throw new UsageError(`${path}: expected a directory`);
@@ -70,8 +71,13 @@ export function readDirectory(path: string, acceptLoss: boolean): Stored {
   for (const { damage } of others) {
     if (damage !== null) complain(`warning: ${damage}; ${stored.directory} is read instead`);
   }
-  if (newest.damage === null) return stored;
-  const loss = `${newest.damage}: all writes after revision ${stored.revision} are lost`;
+  // An intact log may have lagged behind a majority.
+  const isMostDamaged = found.filter(damaged).length > found.length / 2;
+  if (newest.damage === null && !isMostDamaged) return stored;
+  const loss =
+    newest.damage === null
+      ? `most directories are damaged: writes after revision ${stored.revision} may be lost`
+      : `${newest.damage}: all writes after revision ${stored.revision} are lost`;
   if (!acceptLoss) {
     throw new Error(`${loss}; expected an intact member's directory, or --accept-loss`);
   }
@@ -80,7 +86,8 @@ export function readDirectory(path: string, acceptLoss: boolean): Stored {
 }
 
 function isNodes(directory: string): boolean {
-  return sequencesIn(directory).length > 0 || existsSync(snapshotPath(directory));
+  const hasLog = sequencesIn(directory).length > 0 || existsSync(snapshotPath(directory));
+  return hasLog || readDamageId(directory) !== null;
 }
 
 function readNode(directory: string): Read {

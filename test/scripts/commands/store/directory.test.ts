@@ -7,6 +7,7 @@ import { readSaved, writeSaved } from "../../../../scripts/commands/store/file.t
 import { stepsOf } from "../../../../scripts/commands/store/formerCounter.ts";
 import { main } from "../../../../scripts/commands/store/main.ts";
 import { host, start } from "../../../node/http/wire.ts";
+import { openNoting } from "../../../node/storage/sample.ts";
 import { sharedFolder } from "../../../support/folders.ts";
 import { loneStore } from "../../../support/loneStore.ts";
 
@@ -139,6 +140,29 @@ test("a missing segment is a loss that has to be accepted, unless another member
   expect(await save("accepted", "--accept-loss")).toMatchObject({ document: { keys: 0 } });
   await cp(join(released, "2ec4a629"), join(node, "../node2"), { recursive: true });
   expect(await save("intact")).toMatchObject({ document: { revision: "123" } });
+});
+
+test.each(["00000002.segment", "snapshot"])(
+  "a damaged %s is still refused after a node has started and moved it aside",
+  async (file) => {
+    const node = await copyOf("2ec4a629");
+    await overwrite(join(node, file));
+    await (await openNoting(node)).journal.close();
+    await expect(main(["save", `${node}.jsonl`, "--from", node])).rejects.toThrow(
+      /has lost data.* --accept-loss/,
+    );
+  },
+);
+
+test("one intact directory beside two damaged ones is refused, since it may have lagged", async () => {
+  const node = await copyOf("2ec4a629");
+  for (const name of ["node2", "node3"]) {
+    await cp(node, join(node, "..", name), { recursive: true });
+    await overwrite(join(node, "..", name, "snapshot"));
+  }
+  const args = ["save", `${node}.jsonl`, "--from", join(node, "..")];
+  await expect(main(args)).rejects.toThrow(/most directories are damaged.* --accept-loss/);
+  expect(await main([...args, "--accept-loss"])).toMatchObject({ document: { revision: "123" } });
 });
 
 test("a write that a crash cut short is no damage", async () => {
