@@ -99,7 +99,11 @@ function connectTo(path: string, layout: Layout): Promise<Socket> {
     // Later errors simply end the answers.
     socket.on("error", (error) => {
       const reason = `the cluster on ${layout.dataDir} takes no requests now (${error.message})`;
-      reject(new ChangeError(`${reason}: it is starting or stopping; try again once it serves`));
+      reject(
+        new ChangeError(
+          `${reason}: it is starting or stopping; try again once it serves, or see what it waits for with \`status\``,
+        ),
+      );
     });
   });
 }
