@@ -52,7 +52,7 @@ export function readFirstRelease(directory: string, digest: Digest): FormerLog {
     const stored = readSnapshot(snapshotPath(directory));
     const { at, firstSegment } = stored?.header ?? { at: origin, firstSegment: 1 };
     const sequences = sequencesIn(directory).filter((sequence) => sequence >= firstSegment);
-    const scan = scanSegments(directory, sequences, firstSegment, firstReleaseVersion);
+    const scan = scanSegments(directory, sequences, firstSegment, { version: firstReleaseVersion });
     const { entries, cut } = replayWith(readFormerEntry, scan, at, digest);
     const snapshot = stored && { index: at.index, term: at.term, state: stored.state };
     const isSnapshotDamaged = stored === null && existsSync(snapshotPath(directory));

@@ -111,17 +111,20 @@ export function checkFrame(source: Buffer, at: number, marker: number): FrameChe
   return { kind: "fault", fault: { reason: "the frame's CRC differs", expectedCrc, actualCrc } };
 }
 
-/**
- * True when a whole frame begins anywhere after `at`. Then the bytes at `at` are not a torn tail.
- */
-export function isFrameBehind(source: Buffer, at: number, marker: number): boolean {
+/** Finds the first whole frame that begins after `at`; null if there is none. */
+export function findFrameBehind(
+  source: Buffer,
+  at: number,
+  marker: number,
+): { readonly at: number; readonly end: number } | null {
   const needle = Buffer.alloc(4);
   needle.writeUInt32BE(marker);
   for (let found = source.indexOf(needle, at + 1); found >= 0; ) {
-    if (checkFrame(source, found, marker).kind === "frame") return true;
+    const check = checkFrame(source, found, marker);
+    if (check.kind === "frame") return { at: found, end: check.end };
     found = source.indexOf(needle, found + 1);
   }
-  return false;
+  return null;
 }
 
 /** The runs in a whole frame, as views into it; `null` when it holds something else. */

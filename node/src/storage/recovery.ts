@@ -4,7 +4,8 @@
  *
  * After the last whole frame there may be a torn one: a write that was cut short when the process
  * ended or the power failed, and that was never acknowledged. It is removed. Anything else that
- * cannot be read is damage, which is moved aside and counted, and marks the disk.
+ * cannot be read is damage, which is moved aside and counted, and marks the disk. Only damage to
+ * entries that the snapshot has replaced is passed over.
  */
 import { rmSync, truncateSync } from "node:fs";
 import { join } from "node:path";
@@ -58,7 +59,14 @@ export type RecoveryOptions = {
  * @throws StorageError storage.versionUnknown, before anything is changed; storage.unusable
  */
 export async function recoverLog(options: RecoveryOptions): Promise<RecoveredLog> {
-  const { directory, disk, digest } = options;
+  const { directory, disk, digest, log, count } = options;
+  function onSkipped(file: string, offset: number): void {
+    count("journal_damaged_total");
+    log.warn(
+      { file, offset },
+      "the journal is damaged, but only in entries that are no longer needed",
+    );
+  }
   const read = orUnusable(directory, () => {
     for (const sequence of sequencesIn(directory)) readHeaderOf(directory, sequence);
     return readSnapshot(directory);
@@ -72,8 +80,10 @@ export async function recoverLog(options: RecoveryOptions): Promise<RecoveredLog
   const firstSequence = stored?.firstSegment ?? 1;
   const { frames, entries, cut } = orUnusable(directory, () => {
     removeLeftovers(directory, firstSequence);
-    const scan = scanSegments(directory, sequencesIn(directory), firstSequence);
-    return replay(scan, stored?.snapshot.at ?? origin, digest);
+    const base = stored?.snapshot.at ?? origin;
+    const covered = { index: base.index, onSkipped };
+    const scan = scanSegments(directory, sequencesIn(directory), firstSequence, { covered });
+    return replay(scan, base, digest);
   });
   if (cut !== null && !cut.torn) {
     await markDamage(disk, directory, `segment ${cut.sequence} at ${cut.at}`);
@@ -121,8 +131,9 @@ export function readLog(
     const stored = read === "damaged" ? null : read;
     const firstSequence = stored?.firstSegment ?? 1;
     const sequences = sequencesIn(directory).filter((sequence) => sequence >= firstSequence);
-    const scan = scanSegments(directory, sequences, firstSequence);
-    const { entries, cut } = replay(scan, stored?.snapshot.at ?? origin, digest);
+    const base = stored?.snapshot.at ?? origin;
+    const scan = scanSegments(directory, sequences, firstSequence, { covered: base });
+    const { entries, cut } = replay(scan, base, digest);
     const isMarked = readDamageId(directory) !== null;
     const earlier = isMarked ? `${directory} has lost data, as its file lost-data.* shows` : null;
     return { stored, entries, damage: damageOf(directory, read === "damaged", cut) ?? earlier };

@@ -10,7 +10,14 @@ import {
   segmentHeaderBytes,
   sequenceOf,
 } from "./format.ts";
-import { checkFrame, type FrameFault, type Run, readRuns, type StoredEntry } from "./frame.ts";
+import {
+  checkFrame,
+  type FrameFault,
+  findFrameBehind,
+  type Run,
+  readRuns,
+  type StoredEntry,
+} from "./frame.ts";
 import { mayBeTorn } from "./tornWrite.ts";
 
 /** A frame and its position. */
@@ -31,6 +38,13 @@ export type Cut = {
 };
 
 export type Scan = { readonly frames: readonly Placed[]; readonly cut: Cut | null };
+
+/** Lets a scan pass over damage to entries that the snapshot has replaced. */
+export type Covered = {
+  /** The snapshot's index. */
+  readonly index: number;
+  readonly onSkipped?: (path: string, at: number) => void;
+};
 
 export function pathOfSegment(directory: string, sequence: number): string {
   return join(directory, nameOfSegment(sequence));
@@ -72,7 +86,7 @@ export function scanSegments(
   directory: string,
   sequences: readonly number[],
   firstSequence: number,
-  version = formatVersion,
+  { version = formatVersion, covered }: { readonly version?: number; readonly covered?: Covered },
 ): Scan {
   const frames: Placed[] = [];
   for (const [position, sequence] of sequences.entries()) {
@@ -89,7 +103,8 @@ export function scanSegments(
       next === undefined ? undefined : readHeaderOf(directory, next, version)?.previousEnd;
     const path = pathOfSegment(directory, sequence);
     const bytes = orUnusable(path, () => readFileSync(path));
-    const found = framesIn(bytes.subarray(0, end), header);
+    const found = framesIn(bytes.subarray(0, end), header, covered?.index ?? null);
+    for (const at of found.skipped) covered?.onSkipped?.(path, at);
     // Push one by one: as arguments of one call, the frames of a long
     // segment would overflow the stack.
     for (const frame of found.frames) frames.push(frame);
@@ -107,13 +122,21 @@ export function scanSegments(
 function framesIn(
   source: Buffer,
   { sequence, marker }: SegmentHeader,
-): { frames: Placed[]; end: number; fault: FrameFault | null } {
+  coveredIndex: number | null,
+): { frames: Placed[]; skipped: number[]; end: number; fault: FrameFault | null } {
   const places: { at: number; end: number }[] = [];
+  const skipped: number[] = [];
   let end = segmentHeaderBytes;
   let check = checkFrame(source, end, marker);
-  while (check.kind === "frame") {
-    places.push({ at: end, end: check.end });
-    end = check.end;
+  for (;;) {
+    const place =
+      check.kind === "frame"
+        ? { at: end, end: check.end }
+        : findRestart(source, { at: end, marker, coveredIndex });
+    if (place === null) break;
+    if (place.at !== end) skipped.push(end);
+    places.push(place);
+    end = place.end;
     check = checkFrame(source, end, marker);
   }
 
@@ -123,9 +146,24 @@ function framesIn(
   for (const place of places) {
     const runs = readRuns(used.subarray(place.at, place.end));
     if (runs === null) {
-      return { frames, end: place.at, fault: { reason: "the frame holds no runs of entries" } };
+      const fault = { reason: "the frame holds no runs of entries" };
+      return { frames, skipped, end: place.at, fault };
     }
     frames.push({ sequence, ...place, runs });
   }
-  return { frames, end, fault: check.kind === "fault" ? check.fault : null };
+  return { frames, skipped, end, fault: check.kind === "fault" ? check.fault : null };
+}
+
+/**
+ * Finds the next frame after damage, if it follows an entry that the snapshot covers. Such a frame replaces all that
+ * came before it in the log after the snapshot, so the damaged bytes held nothing that is still needed.
+ */
+function findRestart(
+  source: Buffer,
+  { at, marker, coveredIndex }: { at: number; marker: number; coveredIndex: number | null },
+): { readonly at: number; readonly end: number } | null {
+  if (coveredIndex === null) return null;
+  const next = findFrameBehind(source, at, marker);
+  const [first] = (next && readRuns(source.subarray(next.at, next.end))) ?? [];
+  return first !== undefined && first.after <= coveredIndex ? next : null;
 }

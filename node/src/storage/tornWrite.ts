@@ -5,12 +5,13 @@
  * frame was certainly written whole if the next write had begun. And it almost certainly was if only one bit is wrong,
  * since a torn write lacks whole sectors. Any other damage to the last frame passes for a torn write.
  */
-import { checkFrame, frameHeaderBytes, isFrameBehind, isZeroFrom } from "./frame.ts";
+import { checkFrame, findFrameBehind, frameHeaderBytes, isZeroFrom } from "./frame.ts";
 
 /** True if the invalid frame at `at` of the last segment may be a write that was cut short. */
 export function mayBeTorn(source: Buffer, at: number, marker: number): boolean {
   if (source.length - at < frameHeaderBytes) return true;
-  if (isFrameBehind(source, at, marker) || hasNextFrameBegun(source, at, marker)) return false;
+  if (findFrameBehind(source, at, marker) !== null || hasNextFrameBegun(source, at, marker))
+    return false;
   const flipped = findFlipInHeader(source, at, marker) ?? findFlipInBody(source, at, marker);
   // If only zeros follow, the write may have stopped just before a last byte with a single bit set.
   return flipped === null || isZeroFrom(source, flipped);

@@ -4,10 +4,10 @@ import { encodeSegmentHeader, readSegmentHeader } from "../../../node/src/storag
 import {
   checkFrame,
   encodeFrame,
+  findFrameBehind,
   frameBytes,
   frameHeaderBytes,
   groupsWithin,
-  isFrameBehind,
   readRuns,
   sealFrame,
 } from "../../../node/src/storage/frame.ts";
@@ -72,8 +72,8 @@ test("a frame that is cut short anywhere is none", () => {
 test("a frame of another segment, in a payload for one, is no frame here", () => {
   const foreign = frameOf([{ after: 0, entries: firstEntries(2) }]);
   const around = Buffer.concat([Buffer.alloc(9, 1), foreign, Buffer.alloc(9, 1)]);
-  expect(isFrameBehind(around, 0, marker)).toBe(true);
-  expect(isFrameBehind(around, 0, marker + 1)).toBe(false);
+  expect(findFrameBehind(around, 0, marker)).not.toBeNull();
+  expect(findFrameBehind(around, 0, marker + 1)).toBeNull();
 });
 
 test("bytes that are no runs of entries are refused, never misread", () => {

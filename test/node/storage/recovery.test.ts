@@ -207,3 +207,28 @@ test("a file that cannot be read at all is named, and nothing is changed", async
   writeFileSync(path, kept);
   expect((await openNoting(directory)).journal.recovered.entries).toEqual(firstEntries(4));
 });
+
+test.each([
+  { covered: 6, kept: 9, isMarked: false },
+  { covered: 4, kept: 4, isMarked: true },
+])(
+  "damage to entry 5 with a snapshot at $covered keeps the log up to $kept",
+  async ({ covered, kept, isMarked }) => {
+    const entries = firstEntries(9);
+    const directory = await written(entries);
+    const { journal } = await openNoting(directory);
+    const snapshot = snapshotAt(entries[covered - 1] ?? expect.unreachable());
+    await journal.write([{ kind: "snapshot", snapshot, keepAfter: 0 }]);
+    await journal.close();
+    const second = join(directory, "00000002.segment");
+    flipBit(second, readFileSync(second).indexOf(entries[4]?.bytes ?? expect.unreachable()));
+
+    // Recovery must not change its mind at the next start.
+    for (let start = 0; start < 2; start += 1) {
+      const { journal: opened } = await openNoting(directory);
+      expect(opened.recovered.entries).toEqual(entries.slice(covered, kept));
+      expect(opened.recovered.damage !== undefined).toBe(isMarked);
+      await opened.close();
+    }
+  },
+);

@@ -113,9 +113,11 @@ async function copyOf(commit: string): Promise<string> {
   return node;
 }
 
+/** In a segment, this hits entries after the snapshot, but not the last write. */
 async function overwrite(path: string): Promise<void> {
   const bytes = await readFile(path);
-  await writeFile(path, bytes.fill(0xff, 1_000, 1_020));
+  const at = bytes.findLastIndex((byte) => byte !== 0) - 1_000;
+  await writeFile(path, bytes.fill(0xff, at, at + 20));
 }
 
 test.each([
