@@ -30,7 +30,13 @@ export function describeMissing(
   const normal = here.filter(({ status }) => status === "normal").length;
   const quorum = quorumSize(length);
   if (missing.length === 0 || normal >= quorum) {
-    return view.confirmed ? null : describeUnconfirmed(replica, view);
+    if (!view.confirmed) return describeUnconfirmed(replica, view);
+    const leader = members.find(({ id }) => id === view.leader);
+    if (leader === undefined || !isColdStartPending(replica, view)) return null;
+    return (
+      `${names.ofToken(leader.tokenId)} (${leader.endpoint}): it leads the cold start, which waits ` +
+      "for the members' disks. If this lasts, check /health there"
+    );
   }
   const whom = listNames(
     missing.map(({ tokenId, endpoint }) => `${names.ofToken(tokenId)} (${endpoint})`),
@@ -43,6 +49,12 @@ export function describeMissing(
   return (
     `${restarted}; if one is gone for good, start the others again with COLD_START=majority ` +
     "(this may lose acknowledged writes)"
+  );
+}
+
+function isColdStartPending({ following }: Replica, view: ContractView): boolean {
+  return (
+    view.coldMandate === view.mandate && following?.mandate === view.mandate && !following.active
   );
 }
 

@@ -309,6 +309,21 @@ test("a node whose cold start waits for damaged disks names them and the remedy,
   expect(statusOf(withOneDamaged, nowMs).waitingFor).toBeUndefined();
 });
 
+test("a member that waits for the leader of a cold start names it", () => {
+  const restarted = outage("recovering", [
+    [1, "recovering"],
+    [2, "recovering"],
+  ]);
+  const { view, ...rest } = viewWith(all);
+  const cold = { ...rest, view: { ...view, coldMandate: view.mandate, leader: otherSeat.id } };
+  const following = { ...(hearing(alone, 10).following ?? expect.unreachable()), active: false };
+  const replica = { ...restarted, following: { ...following, mandate: view.mandate } };
+
+  expect(statusOf(stationWith(replica, [cold]), nowMs).waitingFor).toMatch(
+    /^node2 \(.*\): it leads the cold start, .* check \/health there$/,
+  );
+});
+
 test("after an outage a node names the members that it waits for, and what ends the waiting", () => {
   const waitingFor = (replica: Replica, view = viewWith(all)) => {
     const nodeState = stationWith(replica, [view]);
