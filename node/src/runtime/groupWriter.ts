@@ -43,6 +43,11 @@ export function createGroupWriter(
   let underWay: Group | null = null;
   let write: Promise<void> = Promise.resolve();
 
+  /** A node that stops gives up the writes that its disk refuses. Nobody was told that they are durable. */
+  function onFailure(error: unknown): void {
+    if (!(error instanceof ClusterError && error.fault.code === "storage.closed")) onDefect(error);
+  }
+
   function flush(): void {
     if (gathering === null || underWay !== null) return;
     const group = gathering;
@@ -53,18 +58,14 @@ export function createGroupWriter(
       for (const effect of group.sends) send(effect);
       report(group.persisted);
       flush();
-    }, onDefect);
+    }, onFailure);
   }
 
   function persistSnapshot(snapshot: Snapshot, writes: readonly Write[], log: Replica["log"]) {
     const isOutdated = (one: Write) => one.kind === "entries" && one.after < log.before.index;
     if (gathering === null || !gathering.writes.some(isOutdated)) {
       // No message depends on it, and a large one takes time.
-      journal.write(writes).catch((error: unknown) => {
-        // A node that stops gives up a snapshot that its disk refuses. The log still has the entries.
-        if (!(error instanceof ClusterError && error.fault.code === "storage.closed"))
-          onDefect(error);
-      });
+      journal.write(writes).catch(onFailure);
       return;
     }
     const after = snapshot.at.index;

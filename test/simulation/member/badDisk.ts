@@ -18,7 +18,7 @@ export async function outlastBadDisk(clients: Clients): Promise<void> {
     Object.entries({
       slow: () => slowDisk(leader, durationMs, 2_000),
       full: () => fillDisk(leader, durationMs),
-      failing: () => failDisk(leader, durationMs),
+      failing: () => failDisk(leader, durationMs + 8_000),
     }),
   );
   note(() => `fault: the disk of ${letterAt(leader.site)} is ${name}`);
@@ -37,5 +37,9 @@ export async function outlastBadDisk(clients: Clients): Promise<void> {
     if (waitedMs > 1_000) outageMs += waitedMs;
     servedMs = nowMs();
   }
+  if (leader.disk.isFailing && !(await clients.cluster.stop(leader))) {
+    throw new Violation("a member with a failing disk stops when asked", letterAt(leader.site));
+  }
   await repaired;
+  clients.cluster.start(leader);
 }

@@ -47,8 +47,8 @@ export type Cluster = {
   /** Starts a process, unless one is running. */
   start(machine: Machine): void;
   kill(machine: Machine, options: { readonly isPowerFailure: boolean }): void;
-  /** Asks the process to end. It is killed if it takes more than five seconds. */
-  stop(machine: Machine): Promise<void>;
+  /** Asks the process to end. @returns false if it took more than five seconds, and was killed */
+  stop(machine: Machine): Promise<boolean>;
 };
 
 /** @param onMember called in each new process, before its member gets its first input */
@@ -110,18 +110,18 @@ export function startCluster(scenario: Scenario, onMember: (member: Member) => v
     for (const end of running.onEnd) end();
   }
 
-  async function stop(machine: Machine): Promise<void> {
+  async function stop(machine: Machine): Promise<boolean> {
     const { running } = machine;
-    if (running === null) return;
-    await new Promise<void>((resolve) => {
-      post(outside, 5_000, resolve);
-      post(
-        running.process,
-        0,
-        () => void running.node?.stop().then(() => post(outside, 0, resolve)),
-      );
+    if (running === null) return true;
+    const isInTime = await new Promise<boolean>((resolve) => {
+      post(outside, 5_000, () => resolve(false));
+      post(running.process, 0, async () => {
+        await running.node?.stop();
+        post(outside, 0, () => resolve(true));
+      });
     });
     if (machine.running === running) kill(machine, { isPowerFailure: false });
+    return isInTime;
   }
 
   for (const machine of machines) start(machine);
