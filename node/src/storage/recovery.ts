@@ -62,7 +62,7 @@ export async function recoverLog(options: RecoveryOptions): Promise<RecoveredLog
   const { directory, disk, digest, log, count } = options;
   function onSkipped(file: string, offset: number): void {
     count("journal_damaged_total");
-    log.warn(
+    log.error(
       { file, offset },
       "the journal is damaged, but only in entries that are no longer needed",
     );

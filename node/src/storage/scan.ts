@@ -103,7 +103,8 @@ export function scanSegments(
       next === undefined ? undefined : readHeaderOf(directory, next, version)?.previousEnd;
     const path = pathOfSegment(directory, sequence);
     const bytes = orUnusable(path, () => readFileSync(path));
-    const found = framesIn(bytes.subarray(0, end), header, covered?.index ?? null);
+    const isCovered = covered !== undefined && endsBy(frames.at(-1)?.runs, covered.index);
+    const found = framesIn(bytes.subarray(0, end), header, isCovered ? covered.index : null);
     for (const at of found.skipped) covered?.onSkipped?.(path, at);
     // Push one by one: as arguments of one call, the frames of a long
     // segment would overflow the stack.
@@ -124,7 +125,7 @@ function framesIn(
   { sequence, marker }: SegmentHeader,
   coveredIndex: number | null,
 ): { frames: Placed[]; skipped: number[]; end: number; fault: FrameFault | null } {
-  const places: { at: number; end: number }[] = [];
+  const places: Span[] = [];
   const skipped: number[] = [];
   let end = segmentHeaderBytes;
   let check = checkFrame(source, end, marker);
@@ -132,7 +133,7 @@ function framesIn(
     const place =
       check.kind === "frame"
         ? { at: end, end: check.end }
-        : findRestart(source, { at: end, marker, coveredIndex });
+        : findRestart(source, { before: places.at(-1), marker, coveredIndex });
     if (place === null) break;
     if (place.at !== end) skipped.push(end);
     places.push(place);
@@ -154,16 +155,30 @@ function framesIn(
   return { frames, skipped, end, fault: check.kind === "fault" ? check.fault : null };
 }
 
+type Span = { readonly at: number; readonly end: number };
+
 /**
- * Finds the next frame after damage, if it follows an entry that the snapshot covers. Such a frame replaces all that
- * came before it in the log after the snapshot, so the damaged bytes held nothing that is still needed.
+ * Finds the next frame after damage, if the snapshot covers the entries on both sides of the damage. That frame replaces
+ * everything after the snapshot's last entry, so the damaged bytes held nothing that is still needed.
+ *
+ * @param before the segment's last frame before the damage
  */
 function findRestart(
   source: Buffer,
-  { at, marker, coveredIndex }: { at: number; marker: number; coveredIndex: number | null },
-): { readonly at: number; readonly end: number } | null {
-  if (coveredIndex === null) return null;
-  const next = findFrameBehind(source, at, marker);
-  const [first] = (next && readRuns(source.subarray(next.at, next.end))) ?? [];
+  {
+    before,
+    marker,
+    coveredIndex,
+  }: { before: Span | undefined; marker: number; coveredIndex: number | null },
+): Span | null {
+  const runsIn = (span?: Span | null) =>
+    (span && readRuns(source.subarray(span.at, span.end))) ?? [];
+  if (coveredIndex === null || !endsBy(runsIn(before), coveredIndex)) return null;
+  const next = findFrameBehind(source, before?.end ?? segmentHeaderBytes, marker);
+  const [first] = runsIn(next);
   return first !== undefined && first.after <= coveredIndex ? next : null;
+}
+
+function endsBy(runs: readonly Run<StoredEntry>[] | undefined, index: number): boolean {
+  return (runs ?? []).every(({ after, entries }) => after + entries.length <= index);
 }

@@ -232,3 +232,23 @@ test.each([
     }
   },
 );
+
+test("a stray copy of an old frame behind damage does not hide the loss of later entries", async () => {
+  const entries = firstEntries(3);
+  const directory = await written(entries);
+  const { journal } = await openNoting(directory);
+  const snapshot = snapshotAt(entries[0] ?? expect.unreachable());
+  await journal.write([{ kind: "snapshot", snapshot, keepAfter: 0 }]);
+  await journal.close();
+  const path = join(directory, "00000001.segment");
+  const bytes = readFileSync(path);
+  const firstFrame = bytes.subarray(
+    32,
+    32 + frameBytes([{ after: 0, entries: entries.slice(0, 1) }]),
+  );
+  writeFileSync(path, Buffer.concat([bytes.subarray(0, -10), firstFrame]));
+
+  const { recovered } = (await openNoting(directory)).journal;
+  expect(recovered.entries).toEqual(entries.slice(1, 2));
+  expect(recovered.damage).toBeDefined();
+});
