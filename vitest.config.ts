@@ -53,6 +53,8 @@ Object.assign(process.env, { COMPOSE_PROJECT_NAME: "dstack-cluster-none" });
 const longFiles =
   /\/(atMostOnce|chaos|compose|console|earlierSystems|fault|image|members|postgres|registry)\.test\.ts$/;
 
+const isolationTest = "test/containers/deployments/isolation.test.ts";
+
 class LongFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
     const rank = ({ moduleId }: TestSpecification) => (longFiles.test(moduleId) ? 0 : 1);
@@ -108,7 +110,13 @@ export default defineConfig({
       // An engine has networks for a few clusters only.
       define("containers", ["test/containers/**/*.test.ts"], 600_000, {
         ...ownProcess,
+        exclude: [isolationTest],
         maxWorkers: 3,
+      }),
+      // Afterwards: whenever another test creates a network, Docker lifts the isolation of all networks for a moment.
+      define("containers-alone", [isolationTest], 600_000, {
+        ...ownProcess,
+        sequence: { groupOrder: 2 },
       }),
     ],
   },
