@@ -95,6 +95,7 @@ export class Oracle {
 
   commit({ index, call: number, changesKeys, expiredLease, compactsTo }: Committed): void {
     const { model } = this;
+    const before = model.revision;
     const call = number === null ? undefined : this.#calls[number];
     if (call !== undefined) this.#execute(call, changesKeys);
     if (expiredLease !== null) this.#expire(expiredLease);
@@ -102,7 +103,7 @@ export class Oracle {
       if (this.#quotaBytes === Number.POSITIVE_INFINITY) {
         throw new Violation("history stays until it is compacted", `entry ${index} compacts it`);
       }
-      model.compacted = Math.min(compactsTo, model.revision);
+      model.compacted = Math.min(compactsTo, before);
     }
     for (const open of this.#open) {
       const { request } = open;

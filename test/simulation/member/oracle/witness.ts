@@ -19,7 +19,7 @@ export type Committed = {
   readonly call: number | null;
   readonly changesKeys: boolean;
   readonly expiredLease: number | null;
-  /** 0 if it compacts nothing. */
+  /** 0 if it compacts nothing. An entry compacts at most to the revision before its own changes. */
   readonly compactsTo: number;
 };
 
