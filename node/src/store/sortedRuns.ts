@@ -9,16 +9,24 @@ import type { Bytes, Interval } from "./bytes.ts";
 
 type Keyed = { readonly key: Bytes };
 
+/** Something that a reader has computed from one run, and keeps for later. */
+export type Summary<Item> = {
+  /** Called when `item` joins the run, or replaces `former`. @returns false if the summary is no longer right */
+  update(item: Item, former: Item | null): boolean;
+};
+
 export type SortedRuns<Item extends Keyed> = {
   /** No run is empty, unless it is the only one. */
   readonly runs: Item[][];
+  /** One for each run; null until a reader sets it, and again after the run is split or loses an item. */
+  readonly summaries: (Summary<Item> | null)[];
   size: number;
 };
 
 const itemsMax = 512;
 
 export function emptyRuns<Item extends Keyed>(): SortedRuns<Item> {
-  return { runs: [[]], size: 0 };
+  return { runs: [[]], summaries: [null], size: 0 };
 }
 
 export function find<Item extends Keyed>({ runs }: SortedRuns<Item>, key: Bytes): Item | null {
@@ -29,7 +37,7 @@ export function find<Item extends Keyed>({ runs }: SortedRuns<Item>, key: Bytes)
 
 /** @returns the item with the same key that was replaced; null if there was none */
 export function insert<Item extends Keyed>(into: SortedRuns<Item>, item: Item): Item | null {
-  const { runs } = into;
+  const { runs, summaries } = into;
   const last = runs.at(-1)?.at(-1);
   // A snapshot's keys arrive in order, so most go to the end.
   const isBehind = last !== undefined && last.key < item.key;
@@ -39,26 +47,41 @@ export function insert<Item extends Keyed>(into: SortedRuns<Item>, item: Item): 
   const former = run[place];
   if (former?.key === item.key) {
     run[place] = item;
+    updateSummary(into, number, item, former);
     return former;
   }
+  updateSummary(into, number, item, null);
   into.size += 1;
   run.splice(place, 0, item);
   if (run.length <= itemsMax) return null;
   // Keys that arrive in order leave full runs behind.
   const isLast = place === run.length - 1 && number === runs.length - 1;
   runs.splice(number + 1, 0, run.splice(isLast ? place : itemsMax / 2));
+  summaries.splice(number, 1, null, null);
   return null;
 }
 
+function updateSummary<Item extends Keyed>(
+  { summaries }: SortedRuns<Item>,
+  number: number,
+  item: Item,
+  former: Item | null,
+): void {
+  if (summaries[number]?.update(item, former) === false) summaries[number] = null;
+}
+
 export function remove<Item extends Keyed>(from: SortedRuns<Item>, key: Bytes): void {
-  const { runs } = from;
+  const { runs, summaries } = from;
   const number = runFor(runs, key);
   const run = runs[number] ?? [];
   const place = placeIn(run, key);
   if (run[place]?.key !== key) return;
   from.size -= 1;
   run.splice(place, 1);
-  if (run.length === 0 && runs.length > 1) runs.splice(number, 1);
+  summaries[number] = null;
+  if (run.length > 0 || runs.length === 1) return;
+  runs.splice(number, 1);
+  summaries.splice(number, 1);
 }
 
 /**
@@ -67,17 +90,21 @@ export function remove<Item extends Keyed>(from: SortedRuns<Item>, key: Bytes): 
  * The end is searched once, because comparing every key would take most of the time.
  */
 export function replaceWithin<Item extends Keyed>(
-  { runs }: SortedRuns<Item>,
+  within: SortedRuns<Item>,
   { from, to }: Interval,
   other: (item: Item) => Item,
 ): void {
+  const { runs } = within;
   const [first, last] = [runFor(runs, from), to === null ? runs.length - 1 : runFor(runs, to)];
   for (let number = first; number <= last; number += 1) {
     const run = runs[number] ?? [];
     const end = number === last && to !== null ? placeIn(run, to) : run.length;
     for (let place = number === first ? placeIn(run, from) : 0; place < end; place += 1) {
       const item = run[place];
-      if (item !== undefined) run[place] = other(item);
+      if (item === undefined) continue;
+      const replacement = other(item);
+      run[place] = replacement;
+      if (replacement !== item) updateSummary(within, number, replacement, item);
     }
   }
 }
@@ -115,7 +142,10 @@ export function countWithin<Item extends Keyed>(
 }
 
 /** A key about a thousand items into the interval; null if it has no more than that. */
-export function pageEndIn({ runs }: SortedRuns<Keyed>, { from, to }: Interval): Bytes | null {
+export function pageEndIn<Item extends Keyed>(
+  { runs }: SortedRuns<Item>,
+  { from, to }: Interval,
+): Bytes | null {
   const key = runs[runFor(runs, from) + runsInPage]?.[0]?.key ?? null;
   return key !== null && (to === null || key < to) ? key : null;
 }
@@ -123,7 +153,7 @@ export function pageEndIn({ runs }: SortedRuns<Keyed>, { from, to }: Interval): 
 const runsInPage = 3;
 
 /** The last run that begins at or before `key`, or the first run if none does. */
-function runFor(runs: readonly (readonly Keyed[])[], key: Bytes): number {
+export function runFor(runs: readonly (readonly Keyed[])[], key: Bytes): number {
   let low = 0;
   let high = runs.length - 1;
   while (low < high) {
@@ -136,7 +166,7 @@ function runFor(runs: readonly (readonly Keyed[])[], key: Bytes): number {
 }
 
 /** The index of the first item at or after `key`. */
-function placeIn(run: readonly Keyed[], key: Bytes): number {
+export function placeIn(run: readonly Keyed[], key: Bytes): number {
   let low = 0;
   let high = run.length;
   while (low < high) {

@@ -4,8 +4,13 @@ import { expect, test } from "vitest";
 import { create } from "../../../../node/src/commands/etcd/message.ts";
 import { range } from "../../../../node/src/commands/etcd/range.ts";
 import { rangeRequest } from "../../../../node/src/commands/etcd/schema.ts";
-import { bytesOf, noBytes } from "../../../../node/src/store/bytes.ts";
-import { emptyKeyspace, type Keyspace, put } from "../../../../node/src/store/keyspace.ts";
+import { bytesOf, noBytes, only } from "../../../../node/src/store/bytes.ts";
+import {
+  deleteKeys,
+  emptyKeyspace,
+  type Keyspace,
+  put,
+} from "../../../../node/src/store/keyspace.ts";
 import { finish, type Steps } from "../../../../node/src/store/steps.ts";
 
 const keyOf = (at: number) => bytesOf(`k${String(at).padStart(6, "0")}`);
@@ -86,4 +91,22 @@ test("an answer beyond 2,000 MiB is refused, and can be read a part at a time", 
   expect(finish(range(reading, { ...all, keys_only: true })).kvs).toHaveLength(2_001);
   const { kvs, more } = finish(range(reading, { ...all, limit: 1_999 }));
   expect([kvs.length, more]).toEqual([1_999, true]);
+});
+
+test("a page and a count take a few steps however many keys follow, also at an old revision during writes", () => {
+  const data = spaceOf(Array.from({ length: 30_000 }, () => ""));
+  const { revision } = data;
+  const deleteInEveryRun = (first: number) => {
+    for (let at = first; at < 30_000; at += 400)
+      deleteKeys(data, only(keyOf(at)), data.revision + 1);
+  };
+  deleteInEveryRun(0);
+  expect(finish(ask(data, { revision, limit: 10 })).count).toBe(30_000);
+  deleteInEveryRun(1);
+
+  const page = { key: keyOf(10), revision, limit: 10 };
+  expect(stepsOf(ask(data, page))).toBe(2);
+  expect(finish(ask(data, page))).toMatchObject({ count: 29_990, more: true });
+  expect(stepsOf(ask(data, { count_only: true }))).toBe(1);
+  expect(finish(ask(data, { count_only: true })).count).toBe(29_850);
 });

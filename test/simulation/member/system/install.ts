@@ -25,6 +25,7 @@ const replacedInStorage: Readonly<Record<string, string>> = {
 const portions: Readonly<Record<string, Readonly<Record<string, number>>>> = {
   "store/keyspace.ts": { keysAtOnce: 3 },
   "store/sortedRuns.ts": { itemsMax: 8 },
+  "store/keyCount.ts": { keysAtOnce: 8 },
   "store/changes.ts": { blockLength: 16 },
   "store/steps.ts": { sortedAtOnce: 8 },
   "store/store.ts": { writtenAtOnce: 4, changesAtOnce: 64 },

@@ -1,0 +1,68 @@
+/**
+ * The number of keys in one run of the keyspace that hold a value, now and at earlier revisions.
+ *
+ * The first reader counts the run, and writes then keep that count current. A count at an earlier revision is made once
+ * and kept, because later writes cannot change it.
+ */
+import type { Summary } from "./sortedRuns.ts";
+
+/** The fields of a key's version that counting reads. */
+export type Counted = {
+  readonly modRevision: number;
+  /** 0 for a deletion. */
+  readonly version: number;
+  readonly previous: Counted | null;
+};
+
+/** Each paged list under way needs one. With more lists than this, changed runs are counted again for each page. */
+const earlierCountsMax = 32;
+
+export class RunCount implements Summary<Counted> {
+  #count: number;
+  /** No key of the run was created or deleted after this revision. */
+  #since = 0;
+  /** Counts by revision, all before `#since`. */
+  #earlier: Map<number, number> | null = null;
+
+  constructor(run: readonly Counted[]) {
+    this.#count = countAt(run, Number.POSITIVE_INFINITY);
+    for (const { modRevision } of run) this.#since = Math.max(this.#since, modRevision);
+  }
+
+  update(version: Counted, former: Counted | null): boolean {
+    // An undo or a version from a snapshot changes the past.
+    if (version.previous !== former || version.modRevision < this.#since) return false;
+    const added = countOf(version) - countOf(former);
+    this.#count += added;
+    if (added !== 0) this.#since = version.modRevision;
+    return true;
+  }
+
+  /** @returns undefined if the run has to be counted at this revision */
+  get(revision: number): number | undefined {
+    return revision >= this.#since ? this.#count : this.#earlier?.get(revision);
+  }
+
+  /** Keeps a count that `get` did not have. */
+  set(revision: number, count: number): void {
+    this.#earlier ??= new Map();
+    const [oldest = 0] = this.#earlier.keys();
+    if (this.#earlier.size === earlierCountsMax) this.#earlier.delete(oldest);
+    this.#earlier.set(revision, count);
+  }
+}
+
+/** The number of keys that held a value at `revision`, given the newest version of each. */
+export function countAt(newest: readonly Counted[], revision: number): number {
+  let count = 0;
+  for (const each of newest) {
+    let version: Counted | null = each;
+    while (version !== null && version.modRevision > revision) version = version.previous;
+    count += countOf(version);
+  }
+  return count;
+}
+
+function countOf(version: Counted | null): number {
+  return version === null || version.version === 0 ? 0 : 1;
+}
