@@ -6,16 +6,19 @@
  * of keys) hashes, and a few more.
  *
  * A leaf is SHA-256(0 ‖ the key's hash ‖ the record's hash), a branch SHA-256(1 ‖ left ‖ right).
+ *
+ * Only branches with two children are stored, as in a crit-bit tree. Each keeps the hash that its parent needs, which
+ * includes the branches with one child between the two. A leaf keeps its hash and refers to the item that it stands for.
+ * A change marks the branches above it as stale, and `rehash` then hashes each of them once.
  */
-import { createNodes, hashBytes, none } from "./treeNodes.ts";
+import type { Steps } from "./steps.ts";
+import { hashBytes, isBranch, isLeaf, Nodes, none } from "./treeNodes.ts";
 
 /** SHA-256 as text with one character per byte. It is passed in because the store imports nothing. */
 export type Sha256 = (bytes: Uint8Array) => string;
 
 /** Hashes are text with one character per byte. */
 export type Leaf = { readonly keyHash: string; readonly recordHash: string };
-/** `recordHash` is null when the key no longer holds a value. */
-export type LeafChange = { readonly keyHash: string; readonly recordHash: string | null };
 
 /** The path from the root to a key's place. */
 export type TreePath = {
@@ -25,84 +28,216 @@ export type TreePath = {
   readonly leaf: Leaf | null;
 };
 
-export type StateTree = {
-  root(): string;
-  /** Costs about 15 hashes per change. Pass at most one change per key. */
-  update(changes: readonly LeafChange[]): void;
+/** How the tree reads its items. An item must give the same hashes for as long as it is in the tree. */
+export type ItemReader<Item> = {
+  keyHashOf(item: Item): string;
+  recordHashOf(item: Item): string;
+  isSameKey(a: Item, b: Item): boolean;
+};
+
+export type StateTree<Item> = {
+  /** Adds the item, or replaces the one with the same key. */
+  set(item: Item): void;
+  /** Removes the item with the same key, if there is one. */
+  remove(item: Item): void;
+  /** Hashes the branches above all changes. The tree must not change meanwhile. @returns the root */
+  rehash(): Steps<string>;
+  /** Requires that the tree has not changed since `rehash`. */
   pathTo(keyHash: string): TreePath;
 };
 
 export const emptyRoot = "\0".repeat(hashBytes);
 
-export function createStateTree(sha256: Sha256): StateTree {
-  const nodes = createNodes();
-  const children = new Uint8Array(1 + 2 * hashBytes).fill(1, 0, 1);
-  let root = none;
+type Tree<Item> = {
+  readonly sha256: Sha256;
+  readonly reader: ItemReader<Item>;
+  readonly nodes: Nodes<Item>;
+  /** Invariant: all branches above a stale branch are stale. */
+  root: number;
+};
 
-  /** Branches keep their hash. A leaf's hash is computed again, since it is needed far less often. */
-  function writeHash(node: number, at: number): void {
-    if (node !== none && nodes.isLeaf(node))
-      write(leafHash(sha256, nodes.leafOf(node)), children, at);
-    else nodes.copyHash(node, children, at);
-  }
-
-  function branch(left: number, right: number): number {
-    if (left === none && (right === none || nodes.isLeaf(right))) return right;
-    if (right === none && nodes.isLeaf(left)) return left;
-    writeHash(left, 1);
-    writeHash(right, 1 + hashBytes);
-    return nodes.addBranch(left, right, sha256(children));
-  }
-
-  /** @returns the node that replaces `node`. All its keys begin with the same `depth` bits. */
-  function updated(node: number, changes: readonly LeafChange[], depth: number): number {
-    if (changes.length === 0) return node;
-    if (node === none || nodes.isLeaf(node)) return grown(node, changes, depth);
-    const [toLeft, toRight] = parted(changes, depth);
-    const { left, right } = nodes.childrenOf(node);
-    nodes.free(node);
-    return branch(updated(left, toLeft, depth + 1), updated(right, toRight, depth + 1));
-  }
-
-  /** Like `updated`, where `leaf` is a single leaf or nothing. */
-  function grown(leaf: number, changes: readonly LeafChange[], depth: number): number {
-    const [first] = changes;
-    if (first !== undefined && changes.length === 1) {
-      const isAlone = leaf === none || nodes.leafOf(leaf).keyHash === first.keyHash;
-      if (isAlone) {
-        nodes.free(leaf);
-        return first.recordHash === null ? none : nodes.addLeaf(first.keyHash, first.recordHash);
-      }
-      if (first.recordHash === null) return leaf;
-    }
-    const isToRight = leaf !== none && bitOf(nodes.leafOf(leaf).keyHash, depth) === 1;
-    const [toLeft, toRight] = parted(changes, depth);
-    const left = updated(isToRight ? none : leaf, toLeft, depth + 1);
-    return branch(left, updated(isToRight ? leaf : none, toRight, depth + 1));
-  }
-
-  function hashOf(node: number): string {
-    if (node === none) return emptyRoot;
-    return nodes.isLeaf(node) ? leafHash(sha256, nodes.leafOf(node)) : nodes.hashOf(node);
-  }
-
+export function createStateTree<Item>(sha256: Sha256, reader: ItemReader<Item>): StateTree<Item> {
+  const tree: Tree<Item> = { sha256, reader, nodes: new Nodes(), root: none };
   return {
-    root: () => hashOf(root),
-    update(changes) {
-      root = updated(root, changes, 0);
-    },
-    pathTo(keyHash) {
-      const siblings: string[] = [];
-      let node = root;
-      while (node !== none && !nodes.isLeaf(node)) {
-        const { left, right } = nodes.childrenOf(node);
-        const isToRight = bitOf(keyHash, siblings.length) === 1;
-        siblings.push(hashOf(isToRight ? left : right));
-        node = isToRight ? right : left;
-      }
-      return { siblings, leaf: node === none ? null : nodes.leafOf(node) };
-    },
+    set: (item) => set(tree, item),
+    remove: (item) => remove(tree, item),
+    rehash: () => rehash(tree),
+    pathTo: (keyHash) => pathTo(tree, keyHash),
   };
+}
+
+const keyHashBits = 8 * hashBytes;
+const prefixBits = 32;
+
+function set<Item>(tree: Tree<Item>, item: Item): void {
+  const { nodes, reader, sha256 } = tree;
+  const keyHash = reader.keyHashOf(item);
+  const hash = hashPair(sha256, 0, keyHash, reader.recordHashOf(item));
+  const nearest = nearestLeaf(tree, keyHash);
+  if (holdsKey(tree, nearest, keyHash, item)) {
+    nodes.setItem(nearest, item);
+    nodes.setHash(nearest, hash);
+    markPath(tree, keyHash, keyHashBits);
+    return;
+  }
+  const leaf = nodes.addLeaf(prefixOf(keyHash), item);
+  nodes.setHash(leaf, hash);
+  if (nearest === none) {
+    tree.root = leaf;
+    return;
+  }
+  const depth = sharedBits(tree, nearest, keyHash);
+  const parent = markPath(tree, keyHash, depth);
+  const sibling = childTowards(tree, parent, keyHash);
+  // The sibling gets another parent, so its hash includes fewer branches with one child.
+  if (isBranch(sibling)) nodes.markStale(sibling);
+  const branch =
+    bitOf(keyHash, depth) === 0
+      ? nodes.addBranch(depth, leaf, sibling)
+      : nodes.addBranch(depth, sibling, leaf);
+  link(tree, parent, keyHash, branch);
+}
+
+function remove<Item>(tree: Tree<Item>, item: Item): void {
+  const { nodes, reader } = tree;
+  const keyHash = reader.keyHashOf(item);
+  const leaf = nearestLeaf(tree, keyHash);
+  if (!holdsKey(tree, leaf, keyHash, item)) return;
+  const parent = markPath(tree, keyHash, keyHashBits);
+  nodes.free(leaf);
+  if (parent === none) {
+    tree.root = none;
+    return;
+  }
+  const depth = nodes.depthOf(parent);
+  const sibling = nodes.childOf(parent, 1 - bitOf(keyHash, depth));
+  if (isBranch(sibling)) nodes.markStale(sibling);
+  link(tree, markPath(tree, keyHash, depth), keyHash, sibling);
+  nodes.free(parent);
+}
+
+/** @returns a leaf whose key's hash begins with as many of the same bits as any other; `none` in an empty tree */
+function nearestLeaf<Item>({ nodes, root }: Tree<Item>, keyHash: string): number {
+  let node = root;
+  while (isBranch(node)) node = nodes.childOf(node, bitOf(keyHash, nodes.depthOf(node)));
+  return node;
+}
+
+function holdsKey<Item>(tree: Tree<Item>, leaf: number, keyHash: string, item: Item): boolean {
+  const { nodes, reader } = tree;
+  if (leaf === none || nodes.prefixOf(leaf) !== prefixOf(keyHash)) return false;
+  return reader.isSameKey(nodes.itemOf(leaf), item);
+}
+
+/** The number of leading bits that the hash of the leaf's key has in common with `keyHash`. */
+function sharedBits<Item>({ nodes, reader }: Tree<Item>, leaf: number, keyHash: string): number {
+  let bits = Math.clz32(nodes.prefixOf(leaf) ^ prefixOf(keyHash));
+  if (bits < prefixBits) return bits;
+  const other = reader.keyHashOf(nodes.itemOf(leaf));
+  while (bits < keyHashBits && bitOf(other, bits) === bitOf(keyHash, bits)) bits += 1;
+  return bits;
+}
+
+/** Marks the branches on a key's path above `depth` as stale. @returns the last of them, or `none` */
+function markPath<Item>({ nodes, root }: Tree<Item>, keyHash: string, depth: number): number {
+  let last = none;
+  for (let node = root; isBranch(node) && nodes.depthOf(node) < depth; ) {
+    nodes.markStale(node);
+    last = node;
+    node = nodes.childOf(node, bitOf(keyHash, nodes.depthOf(node)));
+  }
+  return last;
+}
+
+/** The child on a key's path. The root counts as the child of `none`. */
+function childTowards<Item>({ nodes, root }: Tree<Item>, parent: number, keyHash: string): number {
+  return parent === none ? root : nodes.childOf(parent, bitOf(keyHash, nodes.depthOf(parent)));
+}
+
+/** Replaces the child that `childTowards` returns. */
+function link<Item>(tree: Tree<Item>, parent: number, keyHash: string, child: number): void {
+  if (parent === none) tree.root = child;
+  else tree.nodes.setChild(parent, bitOf(keyHash, tree.nodes.depthOf(parent)), child);
+}
+
+/** Takes about 0.1 ms. */
+const branchesAtOnce = 100;
+
+function* rehash<Item>(tree: Tree<Item>): Steps<string> {
+  const { nodes, root } = tree;
+  const path = nodes.isStale(root) ? [root] : [];
+  while (!rehashSome(tree, path)) yield;
+  return root === none ? emptyRoot : nodes.hashOf(root);
+}
+
+/**
+ * Hashes stale branches, children before their parents.
+ *
+ * @param path the stale branches from the root down to the one to continue with
+ * @returns whether none is left
+ */
+function rehashSome<Item>(tree: Tree<Item>, path: number[]): boolean {
+  const { nodes } = tree;
+  for (let hashed = 0; hashed < branchesAtOnce; ) {
+    const branch = path.at(-1);
+    if (branch === undefined) return true;
+    const left = nodes.childOf(branch, 0);
+    const next = nodes.isStale(left) ? left : nodes.childOf(branch, 1);
+    if (nodes.isStale(next)) {
+      path.push(next);
+      continue;
+    }
+    path.pop();
+    const parent = path.at(-1);
+    const depth = parent === undefined ? 0 : nodes.depthOf(parent) + 1;
+    nodes.setHash(branch, hashAtDepth(tree, branch, depth));
+    hashed += 1;
+  }
+  return false;
+}
+
+/** The hash of the subtree at `depth` that holds this branch and nothing else. Its children must not be stale. */
+function hashAtDepth<Item>(tree: Tree<Item>, branch: number, depth: number): string {
+  const { nodes, sha256 } = tree;
+  input[0] = 1;
+  nodes.copyHash(nodes.childOf(branch, 0), input, 1);
+  nodes.copyHash(nodes.childOf(branch, 1), input, 1 + hashBytes);
+  let hash = sha256(input);
+  for (let bit = nodes.depthOf(branch) - 1; bit >= depth; bit -= 1) {
+    const isToRight = sharedBitOf(tree, branch, bit) === 1;
+    hash = isToRight ? branchHash(sha256, emptyRoot, hash) : branchHash(sha256, hash, emptyRoot);
+  }
+  return hash;
+}
+
+/** A bit before the branch's depth. It is the same for all keys below the branch. */
+function sharedBitOf<Item>({ nodes, reader }: Tree<Item>, branch: number, bit: number): number {
+  let node = branch;
+  while (isBranch(node)) node = nodes.childOf(node, 0);
+  if (bit >= prefixBits) return bitOf(reader.keyHashOf(nodes.itemOf(node)), bit);
+  return (nodes.prefixOf(node) >>> (prefixBits - 1 - bit)) & 1;
+}
+
+function pathTo<Item>(tree: Tree<Item>, keyHash: string): TreePath {
+  const { nodes, reader } = tree;
+  const siblings: string[] = [];
+  let node = tree.root;
+  while (isBranch(node)) {
+    const depth = siblings.length;
+    const side = bitOf(keyHash, depth);
+    if (depth === nodes.depthOf(node)) {
+      siblings.push(nodes.hashOf(nodes.childOf(node, 1 - side)));
+      node = nodes.childOf(node, side);
+    } else if (side === sharedBitOf(tree, node, depth)) siblings.push(emptyRoot);
+    else {
+      siblings.push(hashAtDepth(tree, node, depth + 1));
+      node = none;
+    }
+  }
+  if (!isLeaf(node)) return { siblings, leaf: null };
+  const item = nodes.itemOf(node);
+  const leaf = { keyHash: reader.keyHashOf(item), recordHash: reader.recordHashOf(item) };
+  return { siblings, leaf };
 }
 
 /**
@@ -150,14 +285,11 @@ function write(hash: string, to: Uint8Array, start: number): void {
   for (let at = 0; at < hashBytes; at += 1) to[start + at] = hash.charCodeAt(at);
 }
 
-/** Splits the changes into keys whose bit at `depth` is 0, and the others. */
-function parted(
-  changes: readonly LeafChange[],
-  depth: number,
-): readonly [readonly LeafChange[], readonly LeafChange[]] {
-  const [zeros, ones]: [LeafChange[], LeafChange[]] = [[], []];
-  for (const change of changes) (bitOf(change.keyHash, depth) === 0 ? zeros : ones).push(change);
-  return [zeros, ones];
+/** The first 32 bits, as a signed integer. */
+function prefixOf(hash: string): number {
+  let prefix = 0;
+  for (let at = 0; at < 4; at += 1) prefix = (prefix << 8) | hash.charCodeAt(at);
+  return prefix;
 }
 
 function bitOf(hash: string, depth: number): number {

@@ -1,92 +1,168 @@
 /**
- * The state tree's nodes as numbers, stored in pages of links and bytes. This takes about 120 bytes per key. Objects
- * would take twice that, and the garbage collector would have to walk them.
+ * The state tree's nodes as numbers, stored in pages of typed arrays. A key takes one leaf and one branch, 88 bytes in
+ * all. Objects would take three times that, and the garbage collector would have to walk them.
+ *
+ * Branches have positive numbers, and leaves negative ones.
  */
 import { textOf } from "./codec.ts";
-import type { Leaf } from "./stateTree.ts";
 
 export const hashBytes = 32;
 /** The number for "no node". */
 export const none = 0;
 
-export type Nodes = {
-  /** @returns the node's number, from 1 */
-  addLeaf(keyHash: string, recordHash: string): number;
-  addBranch(left: number, right: number, hash: string): number;
+export const isLeaf = (node: number): boolean => node < 0;
+export const isBranch = (node: number): boolean => node > 0;
+
+const pageBits = 10;
+const pageSize = 1 << pageBits;
+const placeOf = (number: number): number => number & (pageSize - 1);
+
+/** Numbered slots, each with some integers and a hash. Freed slots are reused. */
+class Slots {
+  readonly #fieldCount: number;
+  readonly #fields: Int32Array[] = [];
+  readonly #hashes: Uint8Array[] = [];
+  #count = 1;
+  /** Free slots are linked by their first fields. */
+  #firstFree = none;
+
+  constructor(fieldCount: number) {
+    this.#fieldCount = fieldCount;
+  }
+
+  /** @returns the slot's number, from 1 */
+  add(): number {
+    const free = this.#firstFree;
+    if (free !== none) {
+      this.#firstFree = this.get(free, 0);
+      return free;
+    }
+    if (this.#count >>> pageBits === this.#fields.length) {
+      this.#fields.push(new Int32Array(pageSize * this.#fieldCount));
+      this.#hashes.push(new Uint8Array(pageSize * hashBytes));
+    }
+    this.#count += 1;
+    return this.#count - 1;
+  }
+
+  free(slot: number): void {
+    this.set(slot, 0, this.#firstFree);
+    this.#firstFree = slot;
+  }
+
+  get(slot: number, field: number): number {
+    return pageOf(this.#fields, slot)[placeOf(slot) * this.#fieldCount + field] ?? none;
+  }
+
+  set(slot: number, field: number, value: number): void {
+    pageOf(this.#fields, slot)[placeOf(slot) * this.#fieldCount + field] = value;
+  }
+
+  hashesOf(slot: number): Uint8Array {
+    return pageOf(this.#hashes, slot);
+  }
+}
+
+function pageOf<Page>(pages: readonly Page[], slot: number): Page {
+  const page = pages[slot >>> pageBits];
+  if (page === undefined) throw new Error(`expected a node of the state tree, got ${slot}`);
+  return page;
+}
+
+/** A branch's first two fields are its children. The third holds its depth, and this bit. */
+const depthField = 2;
+const staleBit = 1 << 8;
+
+export class Nodes<Item> {
+  readonly #branches = new Slots(3);
+  /** The only field of a leaf holds the first 32 bits of its key's hash. */
+  readonly #leaves = new Slots(1);
+  readonly #items: (Item | undefined)[][] = [];
+
+  addLeaf(prefix: number, item: Item): number {
+    const slot = this.#leaves.add();
+    if (slot >>> pageBits === this.#items.length) this.#items.push(new Array(pageSize));
+    this.#leaves.set(slot, 0, prefix);
+    this.setItem(-slot, item);
+    return -slot;
+  }
+
+  /** The new branch is stale. @param depth the bit of a key's hash that chooses the child, from 0 to 255 */
+  addBranch(depth: number, left: number, right: number): number {
+    const branch = this.#branches.add();
+    this.setChild(branch, 0, left);
+    this.setChild(branch, 1, right);
+    this.#branches.set(branch, depthField, depth | staleBit);
+    return branch;
+  }
+
   /** The number may be reused. A branch's children are not freed. */
-  free(node: number): void;
-  isLeaf(node: number): boolean;
-  leafOf(leaf: number): Leaf;
-  childrenOf(branch: number): { readonly left: number; readonly right: number };
-  hashOf(branch: number): string;
-  /** Copies 32 zeros for `none`. */
-  copyHash(branch: number, to: Uint8Array, at: number): void;
-};
-
-type Page = { readonly links: Int32Array; readonly hashes: Uint8Array };
-
-const pageSize = 4_096;
-/** Stands in place of a leaf's left link. The right link names the node with the record's hash. */
-const leafMark = -1;
-
-export function createNodes(): Nodes {
-  const pages: Page[] = [];
-  let count = 1;
-  /** Free nodes are linked by their left links. */
-  let firstFree = none;
-
-  const pageOf = (node: number): Page => {
-    const page = pages[Math.floor(node / pageSize)];
-    if (page === undefined) throw new Error(`expected a node of the state tree, got ${node}`);
-    return page;
-  };
-  const leftOf = (node: number) => pageOf(node).links[2 * (node % pageSize)] ?? none;
-  const rightOf = (node: number) => pageOf(node).links[2 * (node % pageSize) + 1] ?? none;
-
-  function add(left: number, right: number, hash: string): number {
-    const node = firstFree === none ? count : firstFree;
-    if (node === count) {
-      if (Math.floor(node / pageSize) >= pages.length) pages.push(emptyPage());
-      count += 1;
-    } else firstFree = leftOf(node);
-    const { links, hashes } = pageOf(node);
-    const place = node % pageSize;
-    links[2 * place] = left;
-    links[2 * place + 1] = right;
-    for (let at = 0; at < hashBytes; at += 1) hashes[place * hashBytes + at] = hash.charCodeAt(at);
-    return node;
+  free(node: number): void {
+    if (isBranch(node)) {
+      this.#branches.free(node);
+      return;
+    }
+    pageOf(this.#items, -node)[placeOf(-node)] = undefined;
+    this.#leaves.free(-node);
   }
 
-  function release(node: number): void {
-    pageOf(node).links[2 * (node % pageSize)] = firstFree;
-    firstFree = node;
+  prefixOf(leaf: number): number {
+    return this.#leaves.get(-leaf, 0);
   }
 
-  function hashOf(node: number): string {
-    const start = (node % pageSize) * hashBytes;
-    return textOf(pageOf(node).hashes, start, start + hashBytes);
+  itemOf(leaf: number): Item {
+    const item = pageOf(this.#items, -leaf)[placeOf(-leaf)];
+    if (item === undefined) throw new Error(`expected a leaf of the state tree, got ${leaf}`);
+    return item;
   }
 
-  return {
-    addLeaf: (keyHash, recordHash) => add(leafMark, add(none, none, recordHash), keyHash),
-    addBranch: add,
-    free(node) {
-      if (node === none) return;
-      if (leftOf(node) === leafMark) release(rightOf(node));
-      release(node);
-    },
-    isLeaf: (node) => leftOf(node) === leafMark,
-    leafOf: (leaf) => ({ keyHash: hashOf(leaf), recordHash: hashOf(rightOf(leaf)) }),
-    childrenOf: (branch) => ({ left: leftOf(branch), right: rightOf(branch) }),
-    hashOf,
-    copyHash(branch, to, at) {
-      const start = (branch % pageSize) * hashBytes;
-      if (branch === none) to.fill(0, at, at + hashBytes);
-      else to.set(pageOf(branch).hashes.subarray(start, start + hashBytes), at);
-    },
-  };
+  setItem(leaf: number, item: Item): void {
+    pageOf(this.#items, -leaf)[placeOf(-leaf)] = item;
+  }
+
+  /** @param side 0 for the left child, 1 for the right one */
+  childOf(branch: number, side: number): number {
+    return this.#branches.get(branch, side);
+  }
+
+  setChild(branch: number, side: number, child: number): void {
+    this.#branches.set(branch, side, child);
+  }
+
+  depthOf(branch: number): number {
+    return this.#branches.get(branch, depthField) & ~staleBit;
+  }
+
+  /** Whether this is a branch whose hash must be computed again. */
+  isStale(node: number): boolean {
+    return isBranch(node) && this.#branches.get(node, depthField) >= staleBit;
+  }
+
+  markStale(branch: number): void {
+    this.#branches.set(branch, depthField, this.depthOf(branch) | staleBit);
+  }
+
+  /** Afterwards the node is not stale. */
+  setHash(node: number, hash: string): void {
+    const hashes = this.#hashesOf(node);
+    const start = startOf(node);
+    for (let at = 0; at < hashBytes; at += 1) hashes[start + at] = hash.charCodeAt(at);
+    if (isBranch(node)) this.#branches.set(node, depthField, this.depthOf(node));
+  }
+
+  hashOf(node: number): string {
+    return textOf(this.#hashesOf(node), startOf(node), startOf(node) + hashBytes);
+  }
+
+  copyHash(node: number, to: Uint8Array, toStart: number): void {
+    const hashes = this.#hashesOf(node);
+    const start = startOf(node);
+    for (let at = 0; at < hashBytes; at += 1) to[toStart + at] = hashes[start + at] ?? 0;
+  }
+
+  #hashesOf(node: number): Uint8Array {
+    return isBranch(node) ? this.#branches.hashesOf(node) : this.#leaves.hashesOf(-node);
+  }
 }
 
-function emptyPage(): Page {
-  return { links: new Int32Array(2 * pageSize), hashes: new Uint8Array(pageSize * hashBytes) };
-}
+const startOf = (node: number): number => placeOf(Math.abs(node)) * hashBytes;

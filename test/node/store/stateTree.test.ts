@@ -4,9 +4,55 @@ import { sha256Bytes } from "../../../node/src/storage/digest.ts";
 import {
   createStateTree,
   emptyRoot,
-  type LeafChange,
+  type Leaf,
   rootOfPath,
+  type Sha256,
+  type TreePath,
 } from "../../../node/src/store/stateTree.ts";
+import { finish } from "../../../node/src/store/steps.ts";
+
+/** `recordHash` is null for a deletion. */
+type LeafChange = { readonly keyHash: string; readonly recordHash: string | null };
+
+function treeOf(sha256: Sha256) {
+  const tree = createStateTree<LeafChange>(sha256, {
+    keyHashOf: (item) => item.keyHash,
+    recordHashOf: (item) => item.recordHash ?? expect.fail(),
+    isSameKey: (a, b) => a.keyHash === b.keyHash,
+  });
+  return {
+    update(changes: readonly LeafChange[]): void {
+      for (const change of changes) {
+        if (change.recordHash === null) tree.remove(change);
+        else tree.set(change);
+      }
+      finish(tree.rehash());
+    },
+    root: () => finish(tree.rehash()),
+    pathTo: tree.pathTo,
+  };
+}
+
+const hashText = (text: string) => sha256Bytes(Buffer.from(text, "latin1"));
+const bitOf = (hash: string, bit: number) => (hash.charCodeAt(bit >> 3) >> (7 - (bit % 8))) & 1;
+const onSide = (leaves: readonly Leaf[], depth: number, side: number) =>
+  leaves.filter((leaf) => bitOf(leaf.keyHash, depth) === side);
+
+/** The root, computed directly from the definition of the tree. */
+function definedRoot(leaves: readonly Leaf[], depth = 0): string {
+  const [first] = leaves;
+  if (first === undefined) return emptyRoot;
+  if (leaves.length === 1) return hashText(`\0${first.keyHash}${first.recordHash}`);
+  const children = [0, 1].map((side) => definedRoot(onSide(leaves, depth, side), depth + 1));
+  return hashText(`\x01${children.join("")}`);
+}
+
+function definedPath(leaves: readonly Leaf[], asked: string, depth = 0): TreePath {
+  if (leaves.length <= 1) return { siblings: [], leaf: leaves[0] ?? null };
+  const side = bitOf(asked, depth);
+  const { siblings, leaf } = definedPath(onSide(leaves, depth, side), asked, depth + 1);
+  return { siblings: [definedRoot(onSide(leaves, depth, 1 - side), depth + 1), ...siblings], leaf };
+}
 
 /** Few different keys, whose hashes share long prefixes. */
 const keyHash = fc
@@ -23,9 +69,9 @@ const holding = (changes: readonly LeafChange[][]) =>
 test("the root depends on what the keys hold, and on nothing else", () => {
   fc.assert(
     fc.property(batches, (changes) => {
-      const tree = createStateTree(sha256Bytes);
+      const tree = treeOf(sha256Bytes);
       for (const batch of changes) tree.update(batch);
-      const atOnce = createStateTree(sha256Bytes);
+      const atOnce = treeOf(sha256Bytes);
       const held = [...holding(changes)].filter(([, record]) => record !== null);
       atOnce.update(held.map(([key, record]) => ({ keyHash: key, recordHash: record })).reverse());
       expect(tree.root()).toBe(atOnce.root());
@@ -37,7 +83,7 @@ test("the root depends on what the keys hold, and on nothing else", () => {
 test("a proof leads to the root, and shows what the key holds, or that it holds nothing", () => {
   fc.assert(
     fc.property(batches, keyHash, (changes, asked) => {
-      const tree = createStateTree(sha256Bytes);
+      const tree = treeOf(sha256Bytes);
       for (const batch of changes) tree.update(batch);
       const proof = tree.pathTo(asked);
       expect(rootOfPath(sha256Bytes, asked, proof)).toBe(tree.root());
@@ -48,7 +94,7 @@ test("a proof leads to the root, and shows what the key holds, or that it holds 
 });
 
 test("no proof of a key can be passed off as another's absence", () => {
-  const tree = createStateTree(sha256Bytes);
+  const tree = treeOf(sha256Bytes);
   const keys = ["\0", "\x40", "\x80", "\xc0"].map((first) => first.padEnd(32, "x"));
   tree.update(keys.map((key) => ({ keyHash: key, recordHash: key })));
   const [first = "", second = ""] = keys;
@@ -59,11 +105,44 @@ test("no proof of a key can be passed off as another's absence", () => {
 });
 
 test("with four thousand keys a proof has about fourteen hashes", () => {
-  const tree = createStateTree(sha256Bytes);
+  const tree = treeOf(sha256Bytes);
   const count = 4_000;
   const keys = Array.from({ length: count }, (_, at) => sha256Bytes(Buffer.from(String(at))));
   tree.update(keys.map((key) => ({ keyHash: key, recordHash: key })));
   const lengths = keys.slice(0, 1_000).map((key) => tree.pathTo(key).siblings.length);
   expect(lengths.reduce((sum, each) => sum + each, 0) / 1_000).toBeLessThan(15);
   expect(Math.max(...lengths)).toBeLessThan(30);
+});
+
+test("roots and paths follow the definition of the tree after every batch of changes", () => {
+  const spread = fc.nat(40).map((number) => hashText(String(number)));
+  const anyKey = fc.oneof(keyHash, spread);
+  const batch = fc.array(fc.record({ keyHash: anyKey, recordHash }), { maxLength: 20 });
+  fc.assert(
+    fc.property(fc.array(batch, { maxLength: 5 }), anyKey, (changes, asked) => {
+      const tree = treeOf(sha256Bytes);
+      for (const [at, each] of changes.entries()) {
+        tree.update(each);
+        const leaves = [...holding(changes.slice(0, at + 1))].flatMap(([key, record]) =>
+          record === null ? [] : [{ keyHash: key, recordHash: record }],
+        );
+        expect(tree.root()).toBe(definedRoot(leaves));
+        expect(tree.pathTo(asked)).toEqual(definedPath(leaves, asked));
+      }
+    }),
+    { seed: 1, numRuns: 60 },
+  );
+});
+
+test("building a tree hashes each leaf and each branch once", () => {
+  const inputs: string[] = [];
+  const tree = treeOf((bytes) => {
+    inputs.push(Buffer.from(bytes).toString("latin1"));
+    return sha256Bytes(bytes);
+  });
+  const keys = Array.from({ length: 3_000 }, (_, at) => hashText(String(at)));
+  tree.update(keys.map((key) => ({ keyHash: key, recordHash: key })));
+  expect(new Set(inputs).size).toBe(inputs.length);
+  // A random binary trie has about 1.44 branches for each leaf.
+  expect(inputs.length / keys.length).toBeLessThan(2.5);
 });

@@ -17,7 +17,7 @@ export type ProofFault = { readonly code: "proof.unsigned"; readonly waitedMs: n
 export class ProofError extends ClusterError<ProofFault> {}
 
 export type ProofsOptions = {
-  readonly replicated: Pick<Replicated, "prove" | "read">;
+  readonly replicated: Pick<Replicated, "prove" | "read" | "isBuildingTree">;
   readonly certificates: Certificates;
   /** Maximum time for a caller to wait. It must reach beyond the next mark. */
   readonly msMax: number;
@@ -82,9 +82,11 @@ export function createProofs(options: ProofsOptions): Proofs {
           const proof = await signed(caller);
           if (proof !== null) return proof;
           const waitedMs = Math.round(nowMs() - sinceMs);
-          if (waitedMs >= msMax) throw unsigned(waitedMs);
+          if (waitedMs >= msMax) throw unsigned(waitedMs, replicated.isBuildingTree());
           await pause();
           check();
+          // The tree of a restored state may be ready now, and no mark needs to follow it.
+          if (caller.taken.length === 0) take(caller);
         }
       } finally {
         callers.delete(caller);
@@ -96,7 +98,9 @@ export function createProofs(options: ProofsOptions): Proofs {
   };
 }
 
-function unsigned(waitedMs: number): ProofError {
-  const message = `no quorum of the members has signed the state within ${waitedMs} ms`;
+function unsigned(waitedMs: number, isBuildingTree: boolean): ProofError {
+  const message = isBuildingTree
+    ? `this member is still building its Merkle tree after ${waitedMs} ms: try again later, or ask another member`
+    : `no quorum of the members has signed the state within ${waitedMs} ms`;
   return new ProofError({ code: "proof.unsigned", waitedMs }, message);
 }

@@ -1,4 +1,8 @@
-/** The state hashes at the last marks. */
+/**
+ * The state hashes at the last marks.
+ *
+ * After a snapshot is restored, the Merkle tree is built here in turns, while the member serves. Marks wait for it.
+ */
 
 import type { StateMachine } from "../../commands/stateMachine.ts";
 import { type Hash, hash } from "../../consensus/state/ids.ts";
@@ -11,47 +15,69 @@ import { inTurns } from "../lib/inTurns.ts";
  * A checkpoint is in the log soon after its mark, and signed soon after that, so a few are enough.
  */
 const hashesMax = 16;
+/**
+ * Maximum number of marks that wait to be hashed. Beyond it the oldest is skipped, and this member does not sign its
+ * checkpoint. A leader needs only the hash at the newest mark, which is never skipped.
+ */
+const waitingMax = 8;
 
 export type Marks = ReturnType<typeof createMarks>;
 
 /** The value of a client's key in the state with this hash. */
 export type Proven = { readonly stateHash: Hash; readonly proof: StateProof };
 
-/** `own` is undefined when no mark was applied here at that index, or it was too long ago. */
+/** `own` is undefined when no mark was hashed here at that index, or it was too long ago. */
 export type TakeHash = (own: Hash | undefined) => void;
 
 export function createMarks(machine: StateMachine) {
   const hashes = new Map<number, Hash>();
-  /** States to hash, oldest first, one after another. */
+  /** Marks whose hashing has not begun, oldest first. */
   let waiting: Hashing[] = [];
+  /** At most one of these two is in progress. */
+  let hashing: Hashing | null = null;
+  let building: Steps<void> | null = null;
 
   function proceed(): void {
-    const [oldest] = waiting;
-    if (oldest === undefined) return;
-    const isNext = () => waiting[0] === oldest;
-    inTurns(oldest.steps, (bytes) => finish(oldest, hash(hexOf(bytes))), { isWanted: isNext });
+    if (hashing !== null || building !== null) return;
+    const next = waiting.shift();
+    if (next === undefined) return;
+    hashing = next;
+    const isWanted = () => hashing === next;
+    inTurns(next.steps, (bytes) => finish(next, hash(hexOf(bytes))), { isWanted });
   }
 
   function finish({ index, takers }: Hashing, stateHash: Hash): void {
-    waiting.shift();
+    hashing = null;
     keep(hashes, index, stateHash);
     for (const take of takers) take(stateHash);
     proceed();
   }
 
+  function onBuilt(): void {
+    building = null;
+    proceed();
+  }
+
+  const unfinished = () => (hashing === null ? waiting : [hashing, ...waiting]);
+
   return {
     /** Hashes the current state in steps. */
     add(index: number, onHashed: (index: number, stateHash: Hash) => void): void {
       const takers: TakeHash[] = [(own) => own !== undefined && onHashed(index, own)];
-      waiting.push({ index, steps: machine.hash(), takers: takers });
-      if (waiting.length === 1) proceed();
+      waiting.push({ index, steps: machine.hash(), takers });
+      if (waiting.length > waitingMax) {
+        machine.skipHash();
+        giveUp(waiting.splice(0, 1));
+      }
+      proceed();
     },
     /** Calls `take` with the hash, at once or when it is computed. */
     hashAt(index: number, take: TakeHash): void {
-      const hashing = waiting.find((each) => each.index === index);
-      if (hashing === undefined) take(hashes.get(index));
-      else hashing.takers.push(take);
+      const mark = unfinished().find((each) => each.index === index);
+      if (mark === undefined) take(hashes.get(index));
+      else mark.takers.push(take);
     },
+    isBuildingTree: (): boolean => building !== null,
     /**
      * Proves a key at the last mark; null if that is forgotten, or the next one is being hashed.
      */
@@ -60,14 +86,22 @@ export function createMarks(machine: StateMachine) {
       return proven && { stateHash: hash(hexOf(proven.stateHash)), proof: proven.proof };
     },
     drop: (index: number): unknown => hashes.delete(index),
-    /** Forgets all hashes, because another state has replaced the hashed one. */
-    forget(): void {
-      const given = waiting;
+    /** Call this when another state has replaced the hashed one. It forgets all hashes, and builds the new tree. */
+    restart(): void {
+      const abandoned = unfinished();
+      const steps = machine.buildTree();
       waiting = [];
+      hashing = null;
+      building = steps;
       hashes.clear();
-      for (const { takers } of given) for (const take of takers) take(undefined);
+      giveUp(abandoned);
+      inTurns(steps, onBuilt, { isWanted: () => building === steps });
     },
   };
+}
+
+function giveUp(marks: readonly Hashing[]): void {
+  for (const { takers } of marks) for (const take of takers) take(undefined);
 }
 
 type Hashing = {

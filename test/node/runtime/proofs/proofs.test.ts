@@ -27,7 +27,7 @@ const roster = rosterIn([0, 1, 2]);
 const log = logOf(40);
 
 /** A node whose store the test writes. It has signed its checkpoints. A pause takes a second. */
-function node() {
+function node(isBuildingTree = () => false) {
   const replicated = createReplicated(storeOptions);
   const raise = raising();
   let replica: Replica = replicaIn({ entries: log, certificate: null, roster });
@@ -36,7 +36,11 @@ function node() {
   let nowMs = 0;
   const later: (() => void)[] = [];
   const proofs = createProofs({
-    replicated,
+    replicated: {
+      read: replicated.read,
+      prove: (key) => (isBuildingTree() ? null : replicated.prove(key)),
+      isBuildingTree,
+    },
     certificates: createCertificates({ replica: () => replica, recoverCheckpointSigner, cluster }),
     msMax: 10_000,
     nowMs: () => nowMs,
@@ -142,6 +146,21 @@ test("without a quorum's signatures it ends in time", async () => {
   const asked = of(counterKey).catch((error) => error.fault);
   await pass(10);
   expect(await asked).toEqual({ code: "proof.unsigned", waitedMs: 10_000 });
+});
+
+test("a proof waits for the Merkle tree, and fails with that reason if it takes too long", async () => {
+  let isBuildingTree = true;
+  const { commit, raise, certify, of, pass } = node(() => isBuildingTree);
+  commit(raise(1), mark);
+  await certify();
+  const early = of(counterKey).catch((error) => error.message);
+  await pass(10);
+  expect(await early).toContain("still building its Merkle tree");
+  const asked = of(counterKey);
+  await pass();
+  isBuildingTree = false;
+  await pass();
+  expect(await asked).toMatchObject({ held: { value: { text: "1" } } });
 });
 
 test("whoever waits is told that the node stops", async () => {

@@ -1,0 +1,128 @@
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { expect, test } from "vitest";
+import {
+  createStateMachine,
+  type StateMachine,
+} from "../../../../node/src/commands/stateMachine.ts";
+import { type Hash, hash, term } from "../../../../node/src/consensus/state/ids.ts";
+import { createMarks } from "../../../../node/src/runtime/state/marks.ts";
+import { makeSalt, sha256Bytes } from "../../../../node/src/storage/digest.ts";
+import { bytesOf, noBytes } from "../../../../node/src/store/bytes.ts";
+import { stateHashOf } from "../../../../node/src/store/stateHash.ts";
+import { finish } from "../../../../node/src/store/steps.ts";
+import { encodeWrites, type Write } from "../../../../node/src/store/writes.ts";
+import { storeOptions } from "../../../support/raising.ts";
+
+/** Too many to hash in one turn of the event loop on any machine. */
+const keyCount = 5_000;
+
+function put(number: number): Write {
+  const key = bytesOf(`key ${number}`);
+  return { kind: "put", space: "data", key, value: key, lease: noBytes, salt: makeSalt() };
+}
+
+function remove(number: number): Write {
+  const [from, to] = [bytesOf(`key ${number}`), bytesOf(`key ${number}\0`)];
+  return { kind: "delete", space: "data", from, to };
+}
+
+const hashOf = (machine: StateMachine): Hash =>
+  hash(Buffer.from(finish(machine.hash()), "latin1").toString("hex"));
+
+/** A member that has just restored the state of `source`, and counts the hashes that it computes. */
+function restoredMember() {
+  let index = 0;
+  let hashCount = 0;
+  const source = createStateMachine(storeOptions);
+  const machine = createStateMachine({
+    ...storeOptions,
+    sha256(bytes) {
+      hashCount += 1;
+      return sha256Bytes(bytes);
+    },
+  });
+  const marks = createMarks(machine);
+
+  function apply(writes: readonly Write[], machines = [source, machine]): void {
+    index += 1;
+    const payload = encodeWrites(writes, sha256Bytes);
+    for (const each of machines) each.apply({ index, term: term(1), timeMs: 0, payload });
+  }
+
+  function restore(): void {
+    finish(machine.restore(finish(source.capture()), index));
+    marks.restart();
+  }
+
+  async function built(): Promise<void> {
+    while (marks.isBuildingTree()) await nextTurn();
+  }
+
+  apply(
+    Array.from({ length: keyCount }, (_, at) => put(at)),
+    [source],
+  );
+  restore();
+  const hashAt = (at: number) => new Promise((resolve) => marks.hashAt(at, resolve));
+  return { source, machine, marks, apply, restore, built, hashAt, hashCount: () => hashCount };
+}
+
+test("a restored state is usable before its tree is built, and proofs wait for the tree", async () => {
+  const { source, machine, marks, apply, built } = restoredMember();
+  const restoredHash = hashOf(source);
+  apply([put(1), remove(2), put(keyCount)]);
+  expect(machine.committed()).toEqual(source.committed());
+  expect(marks.isBuildingTree()).toBe(true);
+  expect(marks.prove(bytesOf("key 2"))).toBeNull();
+
+  // No mark follows, and the tree covers the state as it was restored.
+  await built();
+  const { stateHash, proof } = marks.prove(bytesOf("key 2")) ?? expect.fail();
+  expect(stateHash).toBe(restoredHash);
+  expect(proof.held?.value).toBe("key 2");
+  expect(Buffer.from(stateHashOf(proof, sha256Bytes) ?? "", "latin1").toString("hex")).toBe(
+    stateHash,
+  );
+});
+
+test("only the newest marks wait for the tree, and their hashes cover the skipped ones", async () => {
+  const { source, marks, apply, hashAt } = restoredMember();
+  const expected: (Hash | undefined)[] = [];
+  const given: Promise<unknown>[] = [];
+  const reported: number[] = [];
+  for (let mark = 0; mark < 30; mark += 1) {
+    apply([put(mark % 4), remove(100 + mark), put(keyCount + mark), remove(keyCount + mark - 3)]);
+    const stateHash = hashOf(source);
+    expected.push(mark < 22 ? undefined : stateHash);
+    marks.add(mark, (index) => reported.push(index));
+    given.push(hashAt(mark));
+  }
+  expect(await Promise.all(given)).toEqual(expected);
+  expect(reported).toEqual([22, 23, 24, 25, 26, 27, 28, 29]);
+});
+
+test("marks that are skipped during a long hash do not change that hash", async () => {
+  const { source, marks, apply, built, hashAt } = restoredMember();
+  await built();
+  apply(Array.from({ length: keyCount }, (_, at) => put(at)));
+  const first = hashOf(source);
+  for (let mark = 0; mark < 20; mark += 1) {
+    marks.add(mark, () => undefined);
+    if (mark < 19) apply([remove(mark)]);
+  }
+  expect(await Promise.all([0, 1, 19].map(hashAt))).toEqual([first, undefined, hashOf(source)]);
+});
+
+test("a second restore cancels the building of the first tree, and the marks that wait", async () => {
+  const { source, marks, apply, restore, built, hashAt, hashCount } = restoredMember();
+  marks.add(1, () => expect.fail());
+  const abandoned = hashAt(1);
+  apply([put(7)], [source]);
+  const before = hashCount();
+  restore();
+  expect(await abandoned).toBeUndefined();
+  await built();
+  // One tree takes four hashes for each leaf, and about 1.44 for the branches.
+  expect((hashCount() - before) / keyCount).toBeLessThan(5.6);
+  expect(marks.prove(bytesOf("key 7"))?.stateHash).toBe(hashOf(source));
+});
