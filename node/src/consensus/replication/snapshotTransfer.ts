@@ -40,7 +40,7 @@ export function onStateCaptured(replica: Replica, { index, state }: StateCapture
   if (at === null || index > commitIndex || index <= (snapshot?.at.index ?? 0))
     return stay(replica);
   const membership = closedMembership(dropReplacedRosters(refold(replica, index), index));
-  const kept = compact(log, Math.min(retainedAfter(replica, index), oldestNeeded(replica)));
+  const kept = compact(log, Math.min(retainedAfter(replica, index), oldestNeeded(replica, index)));
   const [tree, base] = [frontierAt(replica, index), frontierAt(replica, kept.before.index)];
   if (tree === null || base === null) return stay(replica);
   const taken: Snapshot = { at, membership, tree, state };
@@ -67,18 +67,27 @@ function retainedAfter({ log, setup }: Replica, index: number): number {
   return after;
 }
 
+/** Maximum size of the entries kept from before a snapshot, for followers that were sent an earlier one. */
+const neededBytesMax = 128 * 1_024 * 1_024;
+
 /**
  * Entries after a snapshot are kept until the follower that was sent it has caught up, or else it would need another
- * snapshot. If it is too slow it does need one, because the leader's log must not grow without limit.
+ * snapshot. If it is too slow, or too far behind `index`, it does need one, because the leader's log must fit in memory.
  */
-function oldestNeeded(replica: Replica): number {
-  const { nowMs, setup } = replica;
+function oldestNeeded(replica: Replica, index: number): number {
+  const { log, nowMs, setup } = replica;
   const needed = [...(leadingOf(replica)?.progress.values() ?? [])]
     .filter(({ keptUntilMs, ackedMs }) => {
       return nowMs < keptUntilMs && nowMs - ackedMs < setup.suspectAfterMs;
     })
     .map(({ transfer, matchIndex }) => transfer?.snapshot.at.index ?? matchIndex);
-  return Math.min(...needed);
+  return Math.min(...needed.filter((after) => bytesBetween(log, after, index) <= neededBytesMax));
+}
+
+/** Infinite if the log no longer holds all these entries. */
+function bytesBetween(log: Log, after: number, last: number): number {
+  if (after < log.before.index) return Number.POSITIVE_INFINITY;
+  return between(log, after, last).reduce((sum, { bytes }) => sum + bytes.length, 0);
 }
 
 /** Starts with the newest snapshot, or restarts the one in transfer if it has time left. */

@@ -212,6 +212,30 @@ test("6.2 a follower that catches up after a snapshot finds the log that it lack
   expect(cluster.replica(a).log.before.index).toBe(4);
 });
 
+test.each([
+  { entryMiB: 64, keptAfter: 2 },
+  { entryMiB: 65, keptAfter: 4 },
+])(
+  "6.2 a leader keeps at most 128 MiB of log for a follower in transfer: two entries of $entryMiB MiB",
+  ({ entryMiB, keptAfter }) => {
+    const cluster = serving([a, b, c], { retainedEntries: 0 });
+    cluster.cut(c);
+    cluster.take(a, propose(1));
+    cluster.deliver();
+    cluster.take(a, captured(2));
+    cluster.take(
+      a,
+      hear(c, { kind: "reject", term: term(1), status: "normal", hint: 1, round: 0 }),
+    );
+    cluster.take(a, propose(2, 3));
+    cluster.deliver();
+    const leader = cluster.replica(a);
+    const bytes = new Uint8Array(entryMiB * 2 ** 20);
+    const log = { ...leader.log, shared: leader.log.shared.map((entry) => ({ ...entry, bytes })) };
+    expect(step({ ...leader, log }, captured(4)).replica.log.before.index).toBe(keptAfter);
+  },
+);
+
 test("6.2 a laggard catches up by chunks", () => {
   const cluster = serving([a, b, c], { retainedEntries: 0, chunkBytesMax: 3 });
   cluster.cut(c);
