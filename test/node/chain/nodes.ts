@@ -84,6 +84,16 @@ export async function startWorld(
   };
 }
 
+type Mined = { readonly blockNumber: string; readonly maxPriorityFeePerGas: string };
+
+/**
+ * The node's last transaction, which need not be in the newest block. A node sends it to all its endpoints at once. If
+ * they lead to one anvil, that sometimes accepts a copy while it mines the first, and then mines an empty block.
+ */
+export function lastTransaction({ anvil }: World, { funds }: ClusterChain): Promise<Mined> {
+  return anvil.rpc<Mined>("eth_getTransactionByHash", [funds.recent()[0]?.hash]);
+}
+
 export function bootKeyOf(node: number): BootKey {
   return bootKey(`${node + 1}`.padStart(64, "b"));
 }

@@ -5,7 +5,7 @@ import { faultOf } from "../../support/faults.ts";
 import { patienceMs } from "../../support/patience.ts";
 import { recordingCount, recordingLog } from "../../support/recorders.ts";
 import { type RpcProxy, startRpcProxy, type Tamper } from "../../support/rpcProxy.ts";
-import { bootKeyOf, startWorld, type World } from "./nodes.ts";
+import { bootKeyOf, lastTransaction, startWorld, type World } from "./nodes.ts";
 
 const clusterFunction = AbiFunction.fromAbi(membershipAbi, "cluster");
 const clusterSelector = AbiFunction.getSelector(clusterFunction);
@@ -217,10 +217,8 @@ test("one liar among three endpoints does not have a wallet spend all it has", a
       call.method === "eth_maxPriorityFeePerGas" ? tenThousandGwei : await answer(),
     );
     await chain.announceBoot(bootKeyOf(0), `0x${"1".repeat(64)}`);
-    const { transactions } = await world.anvil.rpc<{
-      readonly transactions: readonly { readonly maxPriorityFeePerGas: string }[];
-    }>("eth_getBlockByNumber", ["latest", true]);
-    expect(Number(transactions[0]?.maxPriorityFeePerGas)).toBeLessThan(100_000_000_000);
+    const { maxPriorityFeePerGas } = await lastTransaction(world, chain);
+    expect(Number(maxPriorityFeePerGas)).toBeLessThan(100_000_000_000);
   }
 });
 

@@ -14,7 +14,7 @@ import {
   stillIndexing,
 } from "../../../../scripts/testbed/network/providers.ts";
 import { type RpcProxy, startRpcProxy, type Tamper } from "../../../support/rpcProxy.ts";
-import { bootKeyOf, startWorld, type World } from "../nodes.ts";
+import { bootKeyOf, lastTransaction, startWorld, type World } from "../nodes.ts";
 
 let world: World;
 let proxies: readonly RpcProxy[];
@@ -79,9 +79,9 @@ test("a limit on the calls of one second is waited for where all endpoints have 
 test("events that a range of blocks lacks for a moment are read by their block's hash", async () => {
   for (const proxy of proxies) proxy.tamper(lateLogs(2));
   await announce(6);
-  const head = await headerOf(chain.call, "latest");
-  if (head === null) throw new Error("a chain without a block");
-  const { block } = head;
+  const block = Number((await lastTransaction(world, chain)).blockNumber);
+  const head = await headerOf(chain.call, block);
+  if (head === null) throw new Error(`the chain lacks block ${block}`);
   const range = { fromBlock: `0x${block.toString(16)}`, toBlock: "latest" };
   expect(await chain.call("eth_getLogs", [range])).toEqual([]);
   const seen = await look(
