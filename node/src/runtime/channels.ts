@@ -1,5 +1,6 @@
 /** Channels to other members: which ones this node needs, and the handling of their messages. */
 import type { Message, NoConfidence, Removal } from "../consensus/message.ts";
+import { confirmedReadIndex } from "../consensus/replication/reads.ts";
 import type { Boot, BootKey, MemberId } from "../consensus/state/ids.ts";
 import { membersInPlay, type Replica } from "../consensus/state/replica.ts";
 import { memberOf } from "../consensus/state/roster.ts";
@@ -89,7 +90,11 @@ export function peerEventsFor(
       if (message.kind !== "no-confidence" && message.kind !== "removal") deliver(from, message);
       else checkVote(from, message).catch((error) => log.warn({ error: describe(error) }, "vote"));
     },
-    async request(_from, request) {
+    async request(from, request) {
+      if (request.kind === "read-index") {
+        const ready = confirmedReadIndex(runner.replica(), from, request.confirmedTerm);
+        if (ready !== null) return { kind: "read-index", index: ready.index, term: ready.term };
+      }
       if (request.kind !== "service") return answer(runner, calls, request);
       if (request.service === clockService)
         return { kind: "service", answer: encodeTime(options.clock) };

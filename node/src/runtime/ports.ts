@@ -238,7 +238,11 @@ export type PeerAddress = { readonly member: MemberId; readonly peerEndpoint: st
 export type PeerRequest =
   | { readonly kind: "command"; readonly payload: Uint8Array }
   | { readonly kind: "service"; readonly service: string; readonly payload: Uint8Array }
-  | { readonly kind: "read-index" };
+  | {
+      readonly kind: "read-index";
+      /** The term in which the sender still followed the receiver after its reads had begun (protocol.md, 9.3). */
+      readonly confirmedTerm?: Term | undefined;
+    };
 export type PeerResponse =
   | {
       readonly kind: "committed";

@@ -3,14 +3,21 @@
  *
  *     u32  bytes that follow
  *     u16  bytes of the header
- *     ...  header, JSON
+ *     ...  header: JSON, or the binary form in compactHeader.ts
  *     u32  bytes of an attachment, then the attachment; repeated to the end of the frame
  *
  * Integers are big-endian. Headers are small and typed; attachments carry whatever may be large.
  */
+import {
+  type CompactHeader,
+  compactHeaderBytes,
+  readCompactHeader,
+  writeCompactHeader,
+} from "./compactHeader.ts";
 import { type Rejection, rejection } from "./rejection.ts";
 
 const headerBytesMax = 0xffff;
+const headerOffset = 6;
 
 /** @throws RangeError if the header exceeds 65,535 bytes: put large data into attachments */
 export function writeFrame(header: string, attachments: readonly Uint8Array[]): Uint8Array {
@@ -18,13 +25,29 @@ export function writeFrame(header: string, attachments: readonly Uint8Array[]): 
   if (headerBytes > headerBytesMax) {
     throw new RangeError(`a frame header of ${headerBytes} bytes, at most ${headerBytesMax} fit`);
   }
-  let bytes = 6 + headerBytes;
+  const frame = layOutFrame(headerBytes, attachments);
+  frame.write(header, headerOffset);
+  return frame;
+}
+
+export function writeCompactFrame(
+  header: CompactHeader,
+  attachments: readonly Uint8Array[],
+): Uint8Array {
+  const frame = layOutFrame(compactHeaderBytes(header), attachments);
+  writeCompactHeader(header, frame, headerOffset);
+  return frame;
+}
+
+/** The whole frame except for the header, whose place the caller must fill. */
+function layOutFrame(headerBytes: number, attachments: readonly Uint8Array[]): Buffer {
+  let bytes = headerOffset + headerBytes;
   for (const { length } of attachments) bytes += 4 + length;
 
   const frame = Buffer.allocUnsafe(bytes);
   frame.writeUInt32BE(bytes - 4, 0);
   frame.writeUInt16BE(headerBytes, 4);
-  let at = 6 + frame.write(header, 6);
+  let at = headerOffset + headerBytes;
   for (const attachment of attachments) {
     at = frame.writeUInt32BE(attachment.length, at);
     frame.set(attachment, at);
@@ -59,10 +82,10 @@ export function createFrameReader(
     let at = 0;
     while (at < chunk.length) {
       if (partial === null) {
-        const taken = Math.min(4 - prefixFilled, chunk.length - at);
-        prefix.set(chunk.subarray(at, at + taken), prefixFilled);
-        prefixFilled += taken;
-        at += taken;
+        for (; prefixFilled < 4 && at < chunk.length; at += 1) {
+          prefix[prefixFilled] = chunk[at] ?? 0;
+          prefixFilled += 1;
+        }
         if (prefixFilled < 4) return null;
         prefixFilled = 0;
         const length = prefix.readUInt32BE();
@@ -102,7 +125,11 @@ export function createFrameReader(
   };
 }
 
-export type Parts = { readonly header: unknown; readonly attachments: Attachments };
+/** A compact header is checked already, and one in JSON is not. */
+export type Parts = { readonly attachments: Attachments } & (
+  | { readonly isCompact: true; readonly header: CompactHeader }
+  | { readonly isCompact: false; readonly header: unknown }
+);
 /** Read one by one, so that a frame of a million empty ones costs nothing before it is refused. */
 export type Attachments = {
   /** `null` if there is no further one, or if it claims more bytes than the frame has. */
@@ -117,9 +144,12 @@ export function readParts(body: Uint8Array): Parts | Rejection {
   if (bytes.length < 2) return rejection("garbage", "a frame shorter than its header length");
   const headerEnd = 2 + bytes.readUInt16BE(0);
   if (headerEnd > bytes.length) return rejection("garbage", "a header longer than its frame");
+  const attachments = attachmentsFrom(bytes, headerEnd);
+  const compact = readCompactHeader(bytes, 2, headerEnd);
+  if (compact !== null) return { isCompact: true, header: compact, attachments };
   try {
     const header: unknown = JSON.parse(bytes.toString("utf8", 2, headerEnd));
-    return { header, attachments: attachmentsFrom(bytes, headerEnd) };
+    return { isCompact: false, header, attachments };
   } catch {
     return rejection("garbage", "a header that is not JSON");
   }

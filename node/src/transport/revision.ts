@@ -4,11 +4,13 @@
  * A member closes a channel on any unknown field or version, even in a hello. But it reads JSON that ends in white
  * space. So a hello's header ends in one space for each revision, and a peer is sent only the fields that it knows.
  *
- * Revision 1 of version 6 adds `damageId` and `superseded`.
+ * Revision 1 of version 6 adds `damageId` and `superseded`. Revision 2 adds compact headers (compactHeader.ts), and
+ * `confirmedTerm` in a request for a read index.
  */
 import type { Message } from "../consensus/message.ts";
 
-const newestRevision = 1;
+export const newestRevision = 2;
+export const compactRevision = 2;
 const space = 0x20;
 
 export const revisionSuffix = " ".repeat(newestRevision);
@@ -22,7 +24,7 @@ export function readRevision(hello: Uint8Array): number {
 
 /** The message without the fields that a peer of this revision would refuse. */
 export function forRevision(message: Message, revision: number): Message {
-  if (revision >= newestRevision) return message;
+  if (revision >= 1) return message;
   if (message.kind === "report" || message.kind === "promise") {
     const { damageId: _, superseded: __, ...known } = message;
     return known;

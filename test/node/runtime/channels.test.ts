@@ -2,7 +2,7 @@
 import { setImmediate as turn } from "node:timers/promises";
 import { describe, expect, test, vi } from "vitest";
 import type { NoConfidence, Removal } from "../../../node/src/consensus/message.ts";
-import { type MemberId, mandate } from "../../../node/src/consensus/state/ids.ts";
+import { type MemberId, mandate, term } from "../../../node/src/consensus/state/ids.ts";
 import type { Calls } from "../../../node/src/runtime/calls/calls.ts";
 import { peerEventsFor } from "../../../node/src/runtime/channels.ts";
 import type { MemberOptions } from "../../../node/src/runtime/member.ts";
@@ -10,6 +10,7 @@ import type { Peers } from "../../../node/src/runtime/ports.ts";
 import type { Runner } from "../../../node/src/runtime/runner.ts";
 import { recordingCount, recordingLog } from "../../support/recorders.ts";
 import { a, b, c, d } from "../consensus/boots.ts";
+import { serving } from "../consensus/protocol/cluster.ts";
 import { rosterOfBoots, viewOf, voteOf } from "../consensus/support.ts";
 import { dayMs, startMachine } from "./clock/machine.ts";
 
@@ -87,4 +88,20 @@ test("a member that starts with a wrong clock takes the others' time as soon as 
   eventsOf(wrong, (_to, request) => eventsOf(right).request(a, request)).connected(b);
   await turn();
   expect(wrong.errorMs()).toBe(0);
+});
+
+test("a leader starts a round for a follower's read only if the request does not confirm it", async () => {
+  const leader = serving([a, b, c]).replica(a);
+  const round = vi.fn<Calls["read"]>(async () => ({ index: 1, term: term(1) }));
+  const runner: Partial<Runner> = { replica: () => leader };
+  const calls: Partial<Calls> = { read: round };
+  const { clock } = startMachine();
+  const options = { ...({} as MemberOptions), clock, peers: () => null };
+  const { request } = peerEventsFor(runner as Runner, calls as Calls, options);
+
+  const ready = { kind: "read-index", index: 1, term: 1 };
+  expect(await request(b, { kind: "read-index", confirmedTerm: term(1) })).toEqual(ready);
+  expect(round).not.toHaveBeenCalled();
+  expect(await request(b, { kind: "read-index" })).toEqual(ready);
+  expect(round).toHaveBeenCalledOnce();
 });

@@ -86,7 +86,7 @@ test("of a frame that comes in pieces each byte is copied once", () => {
   for (let at = 0; at < frame.length; at += 1024) reader.push(frame.subarray(at, at + 1024));
   const copied = copies.mock.calls.reduce((sum, [piece]) => sum + (piece as Buffer).length, 0);
   expect(bytes).toBe(frame.length - 4);
-  expect(copied).toBe(frame.length);
+  expect(copied).toBe(bytes);
 });
 
 test("a header that does not fit is the caller's mistake", () => {

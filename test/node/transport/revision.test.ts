@@ -76,3 +76,13 @@ test("a member of revision 0 gets the messages without the fields that it would 
   await eventually(() => messages.every(({ kind }) => frames.join().includes(`"kind":"${kind}"`)));
   expect(frames.join()).not.toMatch(/damageId|superseded/);
 });
+
+test("members of this release send each other compact headers, in both directions of a channel", async () => {
+  const [a, b] = [await startPeer(alice), await startPeer(bob)];
+  await introduce(a, b);
+  b.answers.current = async () => ({ kind: "read-index", index: 1, term: term(2) });
+  await a.peers.request(b.boot, { kind: "read-index", confirmedTerm: term(2) }, 10_000);
+  const { sent, received } = a.peers.traffic(bob);
+  expect(sent["request-read-index"]).toEqual({ messages: 1, bytes: 20 });
+  expect(received["response-read-index"]).toEqual({ messages: 1, bytes: 25 });
+});

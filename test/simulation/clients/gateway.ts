@@ -1,5 +1,9 @@
 /** How a member serves a client's call: itself if it leads, otherwise through its leader. */
 import { encodeIncrement } from "../../../node/src/commands/request.ts";
+import {
+  confirmedReadIndex,
+  termToConfirm,
+} from "../../../node/src/consensus/replication/reads.ts";
 import type { CounterInput } from "../../../scripts/commands/chaos/judge/counterModel.ts";
 import type { CallAnswer } from "../process/calls.ts";
 import type { Process } from "../process/process.ts";
@@ -85,11 +89,17 @@ function serve<Input, Output>(
   const { network } = world;
   const there = { from: process.site, to: leader.site, key: `${process.name}>${leader.name}` };
   const back = { from: leader.site, to: process.site, key: `${leader.name}>${process.name}` };
+  const respond = (given: CallAnswer) =>
+    network.carryOnce(back, () => process.alive() && answer(given));
+  const confirmedTerm =
+    request === null ? termToConfirm(process.replica(), leader.boot) : undefined;
   network.carryOnce(there, () => {
     if (!leader.alive()) return;
-    ask(leader, request, (given) =>
-      network.carryOnce(back, () => process.alive() && answer(given)),
-    );
+    const ready = leader.paused()
+      ? null
+      : confirmedReadIndex(leader.replica(), process.boot, confirmedTerm);
+    if (ready === null) ask(leader, request, respond);
+    else respond({ kind: "readable", ...ready });
   });
 }
 

@@ -124,6 +124,18 @@ export const replicationRules: readonly Rule[] = [
     threatens: "safety",
   },
   {
+    name: "a follower's request replaces the round only if the two are a quorum",
+    section: "9.3",
+    edits: [
+      {
+        file: "replication/reads.ts",
+        find: "!isQuorumOfEach([leadership.roster], both)",
+        replace: "false",
+      },
+    ],
+    threatens: "safety",
+  },
+  {
     name: "a checkpoint names the log that it is about",
     section: "12.5",
     edits: [

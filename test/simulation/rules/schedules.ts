@@ -60,6 +60,28 @@ const staleLeaderReads: Schedule = (set) => {
   stage.expectValue(11, [a, b, c]);
 };
 
+/** B still follows A and confirms it, but they are only two of five. C leads the others. */
+const staleFollowerReads: Schedule = (set) => {
+  const stage = set(5);
+  assert.equal(stage.increment(a, 1), 1);
+  stage.part([a, b], [c, d, e]);
+  for (const site of [a, b]) endpointOf(stage, site).away = true;
+  stage.elect(c);
+  stage.untilActive(stage.process(c));
+  assert.equal(stage.increment(c, 10), 11);
+  const seen = stage.read(b);
+  if (seen !== undefined && seen !== 11) {
+    throw new Violation(
+      "client histories are linearizable",
+      `B reads ${seen} where 11 was written`,
+    );
+  }
+  for (const site of [a, b]) showNow(stage, site);
+  stage.world.network.heal();
+  stage.untilWell();
+  stage.expectValue(11, [a, b, c, d, e]);
+};
+
 /**
  * Only the disks of B and C have what these committed in mandate 2. Both restart, and their endpoints show them
  * mandate 1. A, which still leads it, sends them its own entries.
@@ -352,6 +374,7 @@ export const ruleSchedules: Readonly<Record<string, Schedule>> = {
   "a leader and its clone ask for promises in one term": cloneOfLeader,
   "a member that never promised follows, and its former leader goes on": appendBinds,
   "a leader that was replaced is asked for a read": staleLeaderReads,
+  "a follower of a replaced leader is asked for a read": staleFollowerReads,
   "restarted members are shown the term before": endpointsOfThePast,
   "a member that forgot a term is asked for a promise by the leader before":
     forgetfulMemberOfAnEarlierTerm,

@@ -1,6 +1,11 @@
 /** protocol.md, section 9. */
 import { expect, test } from "vitest";
-import { a, b, b2, c } from "../boots.ts";
+import {
+  confirmedReadIndex,
+  termToConfirm,
+} from "../../../../node/src/consensus/replication/reads.ts";
+import { term } from "../../../../node/src/consensus/state/ids.ts";
+import { a, b, b2, c, d } from "../boots.ts";
 import { ackOf, hear, messagesOf, ofKind, propose, rosterOfBoots, viewOf } from "../support.ts";
 import { type Cluster, serving } from "./cluster.ts";
 
@@ -93,4 +98,38 @@ test("9.2 a sole member confirms itself", () => {
   const cluster = serving([a]);
   cluster.take(a, read(1));
   expect(answered(cluster)).toEqual([{ tickets: [1], index: 1 }]);
+});
+
+test("9.3 a follower's confirmation is enough where it and the leader are a quorum", () => {
+  const cluster = serving([a, b, c]);
+  cluster.take(a, propose(1));
+  cluster.deliver();
+  cluster.take(a, propose(2));
+  const confirmed = termToConfirm(cluster.replica(b), a);
+  expect(confirmedReadIndex(cluster.replica(a), b, confirmed)).toEqual({ index: 2, term: 1 });
+});
+
+test("9.3 it is not enough among four members", () => {
+  expect(confirmedReadIndex(serving([a, b, c, d]).replica(a), b, term(1))).toBeNull();
+});
+
+test("9.3 it counts only from a valid boot, in the leader's term, and at an active leader", () => {
+  const cluster = serving([a, b, c]);
+  const leader = cluster.replica(a);
+  expect(confirmedReadIndex(leader, b, undefined)).toBeNull();
+  expect(confirmedReadIndex(leader, b, term(2))).toBeNull();
+  expect(confirmedReadIndex(leader, b2, term(1))).toBeNull();
+  expect(confirmedReadIndex(leader, a, term(1))).toBeNull();
+  expect(confirmedReadIndex({ ...leader, status: "recovering" }, b, term(1))).toBeNull();
+  expect(confirmedReadIndex(cluster.replica(c), b, term(1))).toBeNull();
+});
+
+test("9.3 a follower confirms nothing while it recovers, or after it has promised a later term", () => {
+  const cluster = serving([a, b, c]);
+  const follower = cluster.replica(c);
+  expect(termToConfirm(follower, a)).toBe(1);
+  expect(termToConfirm(follower, b)).toBeUndefined();
+  expect(termToConfirm({ ...follower, status: "recovering" }, a)).toBeUndefined();
+  const promised = { term: term(2), leaderBootKey: b.bootKey };
+  expect(termToConfirm({ ...follower, promised }, a)).toBeUndefined();
 });

@@ -95,6 +95,17 @@ test("a follower asks its leader once for all linearizable reads of a turn", asy
   expect(asked).toHaveLength(2);
 });
 
+test("a follower's request for a read index names the term that it has promised", async () => {
+  const asked: unknown[] = [];
+  const promised = { term: term(1), leaderBootKey: a.bootKey };
+  const ask: Peers["request"] = async (_to, sent) => {
+    asked.push(sent);
+    return readIndex;
+  };
+  await serviceAt(ask, undefined, { ...followerOfA(), promised }).query("linearizable", count);
+  expect(asked).toEqual([{ kind: "read-index", confirmedTerm: 1 }]);
+});
+
 const committed: PeerResponse = {
   kind: "committed",
   index: 7,
