@@ -44,17 +44,26 @@ afterAll(async () => {
   if (dataDir !== undefined) await rm(dataDir, { recursive: true, force: true });
 });
 
-/** Fields that differ between clusters. (`ask` also evens out a status that etcd's gateway has changed since 3.4.) */
+/** Fields that differ between clusters. */
 const identities = new Set(["cluster_id", "member_id", "raft_term"]);
 const plain = (text: string): unknown =>
   JSON.parse(text, (key, value: unknown) => {
     if (identities.has(key)) return undefined;
+    if (key === "") return withoutRepeatedError(value as Record<string, unknown>);
     // etcd sorts leases by the time of their end.
     return key === "leases" ? (value as { ID: string }[]).map(({ ID }) => ID).sort() : value;
   });
 
+/** This cluster and etcd 3.4 repeat an error's `message` as `error`. Debian's build of etcd 3.5 does not. */
+function withoutRepeatedError(answer: Readonly<Record<string, unknown>>): unknown {
+  const { error, ...rest } = answer;
+  const { message } = rest;
+  return error === message ? rest : answer;
+}
+
 async function ask(url: string, [path, body]: Call) {
   const response = await fetch(`${url}/v3/${path}`, { method: "POST", body: JSON.stringify(body) });
+  // etcd 3.4 responds to a failed precondition with 412, and later versions with 400.
   const status = response.status === 412 ? 400 : response.status;
   return { status, answer: plain(await response.text()) };
 }
