@@ -4,6 +4,8 @@ import { readFileSync } from "node:fs";
 export type Usage = {
   /** Resident memory. */
   readonly rssMiB: number;
+  /** The part of it without mapped files, which the kernel can drop. */
+  readonly anonymousMiB: number;
   /** Processor time so far. */
   readonly cpuSeconds: number;
 };
@@ -19,11 +21,16 @@ export function usageOf(member: { pid(): number | null }): Usage | null {
   try {
     const status = readFileSync(`/proc/${pid}/status`, "utf8");
     const rssKib = Number(/^VmRSS:\s+(\d+) kB$/m.exec(status)?.[1]);
+    const anonymousKib = Number(/^RssAnon:\s+(\d+) kB$/m.exec(status)?.[1]);
     const stat = readFileSync(`/proc/${pid}/stat`, "utf8");
     // Counts from the end of the program's name, which may hold spaces: utime and stime.
     const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
     const ticks = Number(fields[11]) + Number(fields[12]);
-    return { rssMiB: rssKib / kibPerMib, cpuSeconds: ticks / ticksPerSecond };
+    return {
+      rssMiB: rssKib / kibPerMib,
+      anonymousMiB: anonymousKib / kibPerMib,
+      cpuSeconds: ticks / ticksPerSecond,
+    };
   } catch {
     return null;
   }

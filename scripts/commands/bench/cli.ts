@@ -1,7 +1,8 @@
 /** The options of `bench`. */
 import { type Command, InvalidArgumentError, Option } from "commander";
-import { newCommand } from "../../lib/command.ts";
+import { newCommand, UsageError } from "../../lib/command.ts";
 import { type Workload, workloads } from "./load/etcd/load.ts";
+import { type Part, parts } from "./scale/plan.ts";
 
 export type BenchOptions = {
   /** Duration of each load. */
@@ -20,13 +21,22 @@ export type BenchOptions = {
   readonly overload: number | null;
   /** Loses the leader this often in each way, instead of all else; null: not at all. */
   readonly recovery: number | null;
+  /** Measures these parts with a large store, instead of all else; null: not at all. */
+  readonly scale: readonly Part[] | null;
+  /** The factor for all sizes of `scale`. */
+  readonly size: number;
 };
 
 const defaultConnections = [1, 16, 64, 256];
 
 /** @throws UsageError; HelpWanted for `--help` */
 export function parseBenchOptions(args: readonly string[]): BenchOptions {
-  return command().parse(args, { from: "user" }).opts<BenchOptions>();
+  const parsed = command().parse(args, { from: "user" });
+  const options = parsed.opts<BenchOptions>();
+  if (options.scale === null && parsed.getOptionValueSource("size") === "cli") {
+    throw new UsageError("--size applies only to --scale; add --scale, or leave --size out");
+  }
+  return options;
 }
 
 export function command(): Command {
@@ -38,6 +48,8 @@ export function command(): Command {
       ["bench --vs-etcd --seconds 5", "in turns with etcd, which must be installed"],
       ["bench --recovery --vs-etcd", "how long a lost leader is missed"],
       ["bench --overload", "five times what it can do"],
+      ["bench --scale", "large stores, beside etcd if it is installed"],
+      ["bench --scale keys,leases --size 0.01", "two parts, at a hundredth of their size"],
     ],
     ends: ["measured", "something failed"],
   });
@@ -82,6 +94,18 @@ export function command(): Command {
       .preset("5")
       .default(null)
       .conflicts(["failovers", "loads", "connections", "seconds"]),
+    new Option(
+      "--scale [parts]",
+      "instead: large stores, many watchers and leases; loads run for 3 seconds",
+    )
+      .argParser((text) => [...new Set(text.split(",").map(partNamed))])
+      .preset(parts.join(","))
+      .default(null)
+      .implies({ seconds: 3 })
+      .conflicts(["failovers", "loads", "connections", "tls", "token", "overload", "recovery"]),
+    new Option("--size <factor>", "multiplies the numbers of keys, watchers and leases of --scale")
+      .argParser(sizeFactor)
+      .default(1),
   ];
   for (const option of options) bench.addOption(option);
   return bench;
@@ -91,6 +115,18 @@ function workloadNamed(name: string): Workload {
   const workload = workloads.find((each) => each === name);
   if (workload !== undefined) return workload;
   throw new InvalidArgumentError(`Expected some of ${workloads.join(", ")}.`);
+}
+
+function partNamed(name: string): Part {
+  const part = parts.find((each) => each === name);
+  if (part !== undefined) return part;
+  throw new InvalidArgumentError(`Expected some of ${parts.join(", ")}.`);
+}
+
+function sizeFactor(text: string): number {
+  const value = /^\d*\.?\d+$/.test(text) ? Number(text) : Number.NaN;
+  if (value >= 0.001 && value <= 1) return value;
+  throw new InvalidArgumentError("Expected a number from 0.001 to 1, such as 0.05.");
 }
 
 function wholeNumber(text: string, min: number, max: number): number {

@@ -1,4 +1,5 @@
 /** etcd as a subject: three members of Debian's `etcd-server`, with their defaults. */
+import { execFileSync } from "node:child_process";
 import { accessSync, constants } from "node:fs";
 import { delimiter, join } from "node:path";
 import { z } from "zod";
@@ -10,11 +11,11 @@ import { becomes } from "../../lib/wait.ts";
 import { findBasePort, host } from "../../testbed/cluster/ports.ts";
 import { call, clientsSide } from "./gateway.ts";
 import { openPeerNetwork, type PeerNetwork } from "./recovery/network.ts";
-import type { Member, Subject } from "./subject.ts";
+import type { GrowingSubject, Member } from "./subject.ts";
 
 const memberCount = 3;
 const positions = Array.from({ length: memberCount }, (_, position) => position);
-const names = positions.map((position) => `etcd${position + 1}`);
+const names = positions.map(memberName);
 const peerOffset = 100;
 const readyTimeoutMs = 30_000;
 const stopGraceMs = 4_000;
@@ -26,6 +27,15 @@ const statusSchema = z.object({
 
 /** @throws StartError that says how to install it */
 export function findEtcd(path: string | undefined): string {
+  const program = etcdOnPath(path);
+  if (program !== null) return program;
+  throw new StartError(
+    "--vs-etcd needs the program etcd; on Debian: apt-get install --no-install-recommends etcd-server",
+  );
+}
+
+/** @returns null if no directory of `path` has the program */
+export function etcdOnPath(path: string | undefined): string | null {
   for (const directory of (path ?? "").split(delimiter)) {
     const candidate = join(directory, "etcd");
     try {
@@ -35,17 +45,38 @@ export function findEtcd(path: string | undefined): string {
       // Not in this directory: the next one may have it.
     }
   }
-  throw new StartError(
-    "--vs-etcd needs the program etcd; on Debian: apt-get install --no-install-recommends etcd-server",
-  );
+  return null;
 }
 
-/** @param inPath puts a proxy between the members */
+/** @throws StartError if the program does not print a version as etcd does */
+export function readEtcdVersion(program: string): string {
+  const output = execFileSync(program, ["--version"], { encoding: "utf8" });
+  const version = /^etcd Version: (\d+\.\d+\S*)/m.exec(output)?.[1];
+  if (version !== undefined) return version;
+  throw new StartError(`\`${program} --version\` printed no version of etcd; check the PATH`);
+}
+
+/** Names the version that is compared with, and warns if it is older than the baseline. */
+export function describeEtcdVersion(version: string): string {
+  const [major = 0, minor = 0] = version.split(".").map(Number);
+  const line = `compared with etcd ${version}`;
+  if (major > 3 || (major === 3 && minor >= 5)) return line;
+  return `${line}\nwarning: this etcd is older than 3.5, which is the baseline; put a newer one first on the PATH`;
+}
+
+export type EtcdOptions = {
+  /** Puts a proxy between the members. */
+  readonly inPath: boolean;
+  readonly tls?: boolean;
+  /** Further options of each member, without their dashes. */
+  readonly flags?: Readonly<Record<string, string>>;
+};
+
 export async function startEtcd(
   program: string,
   dataDir: string,
-  { inPath, tls = false }: { readonly inPath: boolean; readonly tls?: boolean },
-): Promise<Subject> {
+  { inPath, tls = false, flags = {} }: EtcdOptions,
+): Promise<GrowingSubject> {
   const basePort = await findBasePort(memberCount);
   const supervisor = createSupervisor({
     changed: () => undefined,
@@ -54,19 +85,29 @@ export async function startEtcd(
   const listensAt = (position: number) => basePort + peerOffset + position;
   const { processes } = supervisor;
   const network = inPath ? await openPeerNetwork({ names, listensAt, processes }) : null;
-  const peerUrls = positions.map(
-    (position) => `http://${host}:${network?.ports[position] ?? listensAt(position)}`,
-  );
-  const scheme = tls ? "https" : "http";
-  const urls = positions.map((position) => `${scheme}://${host}:${basePort + position}`);
-  const services = urls.map((client, position) =>
-    etcdService({ program, dataDir, basePort, position, client, peerUrls }),
-  );
+  const peerUrlAt = (position: number) =>
+    `http://${host}:${network?.ports[position] ?? listensAt(position)}`;
+  const urlAt = (position: number) => `${tls ? "https" : "http"}://${host}:${basePort + position}`;
+  const peerUrls = positions.map(peerUrlAt);
+  const urls = positions.map(urlAt);
+  const serviceAt = (position: number) =>
+    etcdService({ program, dataDir, basePort, position, client: urlAt(position), peerUrls, flags });
+  const services = positions.map(serviceAt);
   const parts = { supervisor, services, urls, network };
   await makeFolder(dataDir);
-  const members = membersOf(parts);
+  const members = services.map((service) => memberOf(supervisor, service));
+  async function addMember(): Promise<void> {
+    const position = members.length;
+    await announceMember(urlAt(0), peerUrlAt(position));
+    peerUrls.push(peerUrlAt(position));
+    const service = serviceAt(position);
+    services.push(service);
+    urls.push(urlAt(position));
+    members.push(memberOf(supervisor, service));
+    await supervisor.start(service);
+  }
   const clients = { ...clientsSide(urls), leader: () => findLeader(urls) };
-  const subject = { name: "etcd", members, ...clients, ...processSide(parts) };
+  const subject = { name: "etcd", members, addMember, ...clients, ...processSide(parts) };
   try {
     await Promise.all(services.map((service) => supervisor.start(service)));
     await Promise.all(positions.map(subject.ready));
@@ -86,11 +127,29 @@ type Parts = {
   readonly network: PeerNetwork | null;
 };
 
-function membersOf({ supervisor, services }: Parts): readonly Member[] {
-  return services.map(({ name }) => ({
+function memberName(position: number): string {
+  return `etcd${position + 1}`;
+}
+
+function memberOf(supervisor: Supervisor, { name }: Service): Member {
+  return {
     name,
     pid: () => supervisor.processes().find((each) => each.name === name)?.pid ?? null,
-  }));
+  };
+}
+
+/** etcd refuses a new member as "unhealthy cluster" until all members have been connected for five seconds. */
+async function announceMember(url: string, peerUrl: string): Promise<void> {
+  const isAdded = () =>
+    call(url, "cluster/member/add", { peerURLs: [peerUrl] }).then(
+      () => true,
+      (error: unknown) => {
+        if (reasonOf(error).includes("unhealthy cluster")) return false;
+        throw error;
+      },
+    );
+  if (await becomes(isAdded, readyTimeoutMs)) return;
+  throw new Error(`etcd still refuses a new member after ${readyTimeoutMs} ms: unhealthy cluster`);
 }
 
 function processSide({ supervisor, services, urls, network }: Parts) {
@@ -110,7 +169,11 @@ function processSide({ supervisor, services, urls, network }: Parts) {
       throw new Error(`${nameAt(position)} does not serve after ${readyTimeoutMs} ms`);
     },
     async stop() {
-      await supervisor.stop(names, stopGraceMs);
+      supervisor.close();
+      await supervisor.stop(
+        services.map(({ name }) => name),
+        stopGraceMs,
+      );
       await network?.close();
     },
   };
@@ -125,9 +188,10 @@ function etcdService(member: {
   readonly client: string;
   /** The URLs that members advertise to each other. */
   readonly peerUrls: readonly string[];
+  readonly flags: Readonly<Record<string, string>>;
 }): Service {
-  const { program, dataDir, basePort, position, client, peerUrls } = member;
-  const name = names[position] ?? "";
+  const { program, dataDir, basePort, position, client, peerUrls, flags } = member;
+  const name = memberName(position);
   const options = {
     name,
     "data-dir": join(dataDir, name),
@@ -135,11 +199,12 @@ function etcdService(member: {
     "advertise-client-urls": client,
     "listen-peer-urls": `http://${host}:${basePort + peerOffset + position}`,
     "initial-advertise-peer-urls": peerUrls[position],
-    "initial-cluster": names.map((each, index) => `${each}=${peerUrls[index]}`).join(","),
-    "initial-cluster-state": "new",
+    "initial-cluster": peerUrls.map((url, index) => `${memberName(index)}=${url}`).join(","),
+    "initial-cluster-state": position < memberCount ? "new" : "existing",
     "auto-tls": client.startsWith("https:"),
     "log-level": "error",
     logger: "zap",
+    ...flags,
   };
   const args = Object.entries(options).map(([option, value]) => `--${option}=${value}`);
   const logFile = join(dataDir, `${name}.log`);

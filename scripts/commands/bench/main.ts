@@ -11,8 +11,9 @@ import { makeFolder } from "../../../node/src/folder.ts";
 import { exitCodes, type Result } from "../../lib/command.ts";
 import { complain } from "../../lib/terminal.ts";
 import { type BenchOptions, parseBenchOptions } from "./cli.ts";
-import { findEtcd, startEtcd } from "./etcd.ts";
+import { describeEtcdVersion, etcdOnPath, findEtcd, readEtcdVersion, startEtcd } from "./etcd.ts";
 import { enablePermissions } from "./gateway.ts";
+import { interruption, rejectOnAbort } from "./interruption.ts";
 import { startOurs } from "./ours.ts";
 import { measureOverload } from "./overload/measure.ts";
 import { reportOverload } from "./overload/report.ts";
@@ -20,41 +21,64 @@ import { kill } from "./recovery/faults.ts";
 import { measureRecoveries, measureRecovery } from "./recovery/measure.ts";
 import { reportRecovery } from "./recovery/report.ts";
 import { type Failovers, type Figures, type MemberUse, reportOf } from "./report.ts";
+import type { Part } from "./scale/plan.ts";
+import { reportScale } from "./scale/report.ts";
+import { runScale } from "./scale/run.ts";
 import type { Subject } from "./subject.ts";
-import { combine, type Measurement, measure, type Step, usagesOf } from "./throughput.ts";
+import { inTurns, type Measurement, type Step, usagesOf, warmUp } from "./throughput.ts";
 
 const outputDir = resolve(".bench");
-/** Each load is run this often when two subjects take turns: A B B A A B. */
-const roundsInTurns = 3;
 /** Wait after the start, before a member counts as idle. */
 const settleMs = 5_000;
 const idleMs = 5_000;
+
+type Setup = {
+  readonly options: BenchOptions;
+  /** null: this cluster is measured alone. */
+  readonly etcd: { readonly program: string; readonly version: string } | null;
+  readonly dataDir: string;
+};
 
 export async function main(args: readonly string[]): Promise<Result> {
   const options = parseBenchOptions(args);
   const dataDir = join(outputDir, `data-${process.pid}`);
   const subjects: Subject[] = [];
+  const interrupted = interruption();
   try {
-    return await Promise.race([run(options, dataDir, subjects), interruption()]);
+    const program = etcdProgram(options);
+    const etcd = program === null ? null : { program, version: readEtcdVersion(program) };
+    if (etcd !== null) complain(describeEtcdVersion(etcd.version));
+    const setup = { options, etcd, dataDir };
+    // This mode starts many clusters, and stops each one itself.
+    if (options.scale !== null) return await scale(setup, options.scale, interrupted);
+    return await Promise.race([run(setup, subjects), rejectOnAbort(interrupted)]);
   } finally {
     await Promise.all(subjects.map((subject) => subject.stop()));
     rmSync(dataDir, { recursive: true, force: true });
   }
 }
 
+/** @returns the etcd to compare with; null: none */
+function etcdProgram({ vsEtcd, scale }: BenchOptions): string | null {
+  const { PATH: path } = process.env;
+  if (vsEtcd) return findEtcd(path);
+  return scale === null ? null : etcdOnPath(path);
+}
+
 /** @param subjects is given those that must be stopped */
-async function run(options: BenchOptions, dataDir: string, subjects: Subject[]): Promise<Result> {
-  const etcd = options.vsEtcd ? findEtcd(pathVariable()) : null;
+async function run(setup: Setup, subjects: Subject[]): Promise<Result> {
+  const { options, etcd, dataDir } = setup;
   await makeFolder(dataDir);
   const inPath = options.recovery !== null;
   const { tls } = options;
   subjects.push(await startOurs(join(dataDir, "ours"), { inPath, tls }));
-  if (options.overload !== null) return await overload(subjects[0], options);
-  if (etcd !== null) subjects.push(await startEtcd(etcd, join(dataDir, "etcd"), { inPath, tls }));
-  if (options.recovery !== null) return await recovery(subjects, options.recovery, options);
+  if (options.overload !== null) return await overload(subjects[0], setup);
+  if (etcd !== null)
+    subjects.push(await startEtcd(etcd.program, join(dataDir, "etcd"), { inPath, tls }));
+  if (options.recovery !== null) return await recovery(subjects, options.recovery, setup);
   const measured = options.token ? await Promise.all(subjects.map(withToken)) : subjects;
   const figures = await measureAll(measured, options);
-  return keep(figures, options, reportOf(figures));
+  return keep(figures, setup, reportOf(figures));
 }
 
 async function withToken(subject: Subject): Promise<Subject> {
@@ -66,7 +90,7 @@ async function measureAll(subjects: readonly Subject[], options: BenchOptions): 
   const before = subjects.map(usagesOf);
   await delay(idleMs);
   const idle = subjects.map(usagesOf);
-  await warmUp(subjects, options);
+  await warmUp(subjects, options.warmUp);
   const measurements: Measurement[] = [];
   for (const step of stepsOf(options)) measurements.push(...(await inTurns(subjects, step)));
   const loaded = subjects.map(usagesOf);
@@ -90,32 +114,10 @@ async function measureAll(subjects: readonly Subject[], options: BenchOptions): 
   return { measurements, failovers, members };
 }
 
-async function warmUp(subjects: readonly Subject[], { warmUp: seconds }: BenchOptions) {
-  const step: Step = { workload: "put", connections: 64, seconds };
-  for (const subject of subjects) await measure(subject, step);
-}
-
 function stepsOf({ loads, connections, seconds }: BenchOptions): readonly Step[] {
   return loads.flatMap((workload) =>
     connections.map((each) => ({ workload, connections: each, seconds })),
   );
-}
-
-async function inTurns(subjects: readonly Subject[], step: Step): Promise<readonly Measurement[]> {
-  const rounds = subjects.length > 1 ? roundsInTurns : 1;
-  const measured: Measurement[][] = subjects.map(() => []);
-  for (let round = 0; round < rounds; round++) {
-    const turns = [...subjects.entries()];
-    // Other work on the machine changes slowly, so no subject may always come first.
-    for (const [position, subject] of round % 2 === 0 ? turns : turns.reverse()) {
-      const measurement = await measure(subject, step);
-      measured[position]?.push(measurement);
-      const { workload, connections } = step;
-      const perSecond = measurement.perSecond.toFixed(0);
-      complain(`${subject.name}, ${workload}, ${connections} connections: ${perSecond}/s`);
-    }
-  }
-  return measured.map(combine);
 }
 
 async function failoversOf(
@@ -135,46 +137,54 @@ async function failoversOf(
   return failovers;
 }
 
-async function overload(subject: Subject | undefined, options: BenchOptions): Promise<Result> {
-  const { seconds, warmUp, overload: times } = options;
+async function overload(subject: Subject | undefined, setup: Setup): Promise<Result> {
+  const { seconds, warmUp, overload: times } = setup.options;
   if (subject === undefined || times === null) throw new Error("there is nothing to overload");
   await delay(settleMs);
   const figures = await measureOverload(subject, { seconds, warmUp, times });
-  return keep({ overload: figures }, options, reportOverload(figures));
+  return keep({ overload: figures }, setup, reportOverload(figures));
 }
 
 async function recovery(
   subjects: readonly Subject[],
   times: number,
-  options: BenchOptions,
+  setup: Setup,
 ): Promise<Result> {
   await delay(settleMs);
-  await warmUp(subjects, options);
+  await warmUp(subjects, setup.options.warmUp);
   const figures = { times, measured: await measureRecoveries(subjects, times, complain) };
-  return keep({ recovery: figures }, options, reportRecovery(figures));
+  return keep({ recovery: figures }, setup, reportRecovery(figures));
 }
 
-function keep(figures: object, options: BenchOptions, report: string): Result {
+async function scale(setup: Setup, parts: readonly Part[], signal: AbortSignal): Promise<Result> {
+  const { options, etcd, dataDir } = setup;
+  const { size, seconds, warmUp } = options;
+  await makeFolder(dataDir);
+  const figures = await runScale({
+    parts,
+    size,
+    seconds,
+    warmUp,
+    etcd: etcd?.program ?? null,
+    dataDir,
+    logDir: join(outputDir, `logs-${process.pid}`),
+    signal,
+  });
+  const result = keep({ scale: figures }, setup, reportScale(figures));
+  const failed = new Set(figures.failures.map(({ part }) => part));
+  if (failed.size === 0) return result;
+  const document = { ...result.document, error: `these parts failed: ${[...failed].join(", ")}` };
+  return { ...result, exitCode: exitCodes.notDone, document };
+}
+
+function keep(figures: object, { options, etcd }: Setup, report: string): Result {
   const at = new Date().toISOString();
   const file = join(outputDir, `${at.replaceAll(":", "-")}.json`);
   const machine = { cores: cpus().length, cpu: cpus()[0]?.model ?? "unknown" };
   const node = process.version;
-  const document = { at, machine, node, options, ...figures };
+  const document = { at, machine, node, etcdVersion: etcd?.version ?? null, options, ...figures };
   writeFileSync(file, `${JSON.stringify(document, null, 2)}\n`);
-  const text = `\n${report}\n\nwritten to ${file}`;
+  const baseline = etcd === null ? "" : `${describeEtcdVersion(etcd.version)}\n`;
+  const text = `\n${report}\n\n${baseline}written to ${file}`;
   return { exitCode: exitCodes.done, document: { file, ...document }, text };
-}
-
-/** Rejects at Ctrl-C, which leaves no process and no data behind. */
-function interruption(): Promise<never> {
-  const { promise, reject } = Promise.withResolvers<never>();
-  for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) {
-    process.once(signal, () => reject(new Error(`ended by ${signal}`)));
-  }
-  return promise;
-}
-
-function pathVariable(): string | undefined {
-  const { PATH: path } = process.env;
-  return path;
 }

@@ -2,8 +2,9 @@
 import { z } from "zod";
 import { get } from "../../lib/get.ts";
 import { complain } from "../../lib/terminal.ts";
+import { becomes } from "../../lib/wait.ts";
 import type { AdaptNode } from "../../testbed/cluster/context.ts";
-import type { Cluster } from "../../testbed/cluster/handle.ts";
+import type { Cluster, ClusterNode } from "../../testbed/cluster/handle.ts";
 import { startCluster } from "../../testbed/cluster/launch.ts";
 import { layoutOf } from "../../testbed/cluster/layout.ts";
 import { nodeName } from "../../testbed/cluster/node.ts";
@@ -11,7 +12,7 @@ import { findBasePort, firstNumbers, host, nodePortsOf } from "../../testbed/clu
 import { readRecord } from "../../testbed/cluster/record.ts";
 import { clientsSide } from "./gateway.ts";
 import { openPeerNetwork, type PeerNetwork } from "./recovery/network.ts";
-import type { Subject } from "./subject.ts";
+import type { GrowingSubject } from "./subject.ts";
 
 const nodeCount = 3;
 /** A node's default. Local clusters poll their own chain twice a second, which costs an idle node. */
@@ -20,33 +21,63 @@ const readyTimeoutMs = 60_000;
 const askTimeoutMs = 10_000;
 const statusSchema = z.object({ leader: z.object({ endpoint: z.string() }).nullable() });
 
-/** @param inPath puts a proxy between the nodes */
+export type OursOptions = {
+  /** Puts a proxy between the nodes. */
+  readonly inPath: boolean;
+  readonly tls: boolean;
+  /** Changes how each node is started. */
+  readonly adaptNode?: AdaptNode;
+  /** Gets the progress of the start, and of a new member. */
+  readonly report?: (line: string) => void;
+};
+
 export async function startOurs(
   dataDir: string,
-  { inPath, tls }: { readonly inPath: boolean; readonly tls: boolean },
-): Promise<Subject> {
+  { inPath, tls, adaptNode = (_, command) => command, report = complain }: OursOptions,
+): Promise<GrowingSubject> {
   const basePort = await findBasePort(nodeCount);
   const network = inPath ? await openNetwork(dataDir, basePort) : null;
-  const adapted = network === null ? {} : { adaptNode: advertising(network) };
   const options = {
     dataDir,
     basePort,
     nodeCount,
     tls,
     nodeEnvironment,
-    report: complain,
-    ...adapted,
+    report,
+    adaptNode: network === null ? adaptNode : advertising(network, adaptNode),
   };
   const cluster = await startCluster(options).catch(async (error: unknown) => {
     await network?.close();
     throw error;
   });
-  const { nodes: members } = cluster;
+  const members = [...cluster.nodes];
+  const urls = members.map(({ url }) => url);
+  async function addMember(): Promise<void> {
+    const node = await startJoining(cluster);
+    members.push(node);
+    urls.push(node.url);
+  }
   const clients = {
-    ...clientsSide(members.map(({ url }) => url)),
+    ...clientsSide(urls),
     leader: () => findLeader(cluster),
   };
-  return { name: "dstack-cluster", members, ...clients, ...processSide(cluster, network) };
+  return {
+    name: "dstack-cluster",
+    members,
+    addMember,
+    ...clients,
+    ...processSide(cluster, network),
+  };
+}
+
+/** Resolves once the new node's process runs. The leader admits it later. */
+async function startJoining(cluster: Cluster): Promise<ClusterNode> {
+  const position = cluster.nodes.length;
+  const isRunning = () => (cluster.nodes[position]?.pid() ?? null) !== null;
+  await Promise.race([cluster.join(), becomes(isRunning, readyTimeoutMs)]);
+  const node = cluster.nodes[position];
+  if (node !== undefined && isRunning()) return node;
+  throw new Error(`the new node has not started after ${readyTimeoutMs} ms`);
 }
 
 function openNetwork(dataDir: string, basePort: number): Promise<PeerNetwork> {
@@ -58,11 +89,12 @@ function openNetwork(dataDir: string, basePort: number): Promise<PeerNetwork> {
   });
 }
 
-function advertising({ ports }: PeerNetwork): AdaptNode {
-  return (number, command) => ({
-    ...command,
-    env: { ...command.env, PEER_ENDPOINT: `${host}:${ports[number - 1]}` },
-  });
+function advertising({ ports }: PeerNetwork, adaptNode: AdaptNode): AdaptNode {
+  return (number, command) =>
+    adaptNode(number, {
+      ...command,
+      env: { ...command.env, PEER_ENDPOINT: `${host}:${ports[number - 1]}` },
+    });
 }
 
 async function findLeader({ nodes }: Cluster): Promise<number> {

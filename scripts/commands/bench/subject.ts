@@ -42,6 +42,11 @@ export type Subject = {
   stop(): Promise<void>;
 };
 
+export type GrowingSubject = Subject & {
+  /** Adds a member with an empty disk to the end of `members` and `urls`. Resolves once its process runs. */
+  addMember(): Promise<void>;
+};
+
 /** @returns whether the service acknowledged the request */
 export async function send(target: Target, signal: AbortSignal): Promise<boolean> {
   return (await ask(target, signal)) !== null;

@@ -1,6 +1,7 @@
 /** Load on a service, and its cost for the members. */
 
 import { percentile } from "../../lib/percentile.ts";
+import { complain } from "../../lib/terminal.ts";
 import { type Usage, usageOf } from "../../lib/usage.ts";
 import type { ClosedLoopResult } from "./load/closedLoop.ts";
 import type { Workload } from "./load/etcd/load.ts";
@@ -19,6 +20,36 @@ export type Measurement = ClosedLoopResult &
     /** Processor time per request, or per event that a watcher saw. */
     readonly cpuMicros: { readonly leader: number; readonly all: number };
   };
+
+/** Each load is run this often when two subjects take turns: A B B A A B. */
+const roundsInTurns = 3;
+
+/** Puts keys for that many seconds, so that V8 compiles the code that runs often. */
+export async function warmUp(subjects: readonly Subject[], seconds: number): Promise<void> {
+  const step: Step = { workload: "put", connections: 64, seconds };
+  for (const subject of subjects) await measure(subject, step);
+}
+
+/** @returns one measurement for each subject, in their order */
+export async function inTurns(
+  subjects: readonly Subject[],
+  step: Step,
+): Promise<readonly Measurement[]> {
+  const rounds = subjects.length > 1 ? roundsInTurns : 1;
+  const measured: Measurement[][] = subjects.map(() => []);
+  for (let round = 0; round < rounds; round++) {
+    const turns = [...subjects.entries()];
+    // Other work on the machine changes slowly, so no subject may always come first.
+    for (const [position, subject] of round % 2 === 0 ? turns : turns.reverse()) {
+      const measurement = await measure(subject, step);
+      measured[position]?.push(measurement);
+      const { workload, connections } = step;
+      const perSecond = measurement.perSecond.toFixed(0);
+      complain(`${subject.name}, ${workload}, ${connections} connections: ${perSecond}/s`);
+    }
+  }
+  return measured.map(combine);
+}
 
 export async function measure(subject: Subject, step: Step): Promise<Measurement> {
   const urls = subject.urls.map((url) => url.replace("://", `://:${subject.token ?? ""}@`));

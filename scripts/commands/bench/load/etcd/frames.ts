@@ -6,16 +6,25 @@
  */
 const headBytes = 9;
 /** Length of the prefix of each gRPC message: a flag and the message's length. */
-const prefixBytes = 5;
-const types = { data: 0, headers: 1, reset: 3, settings: 4, ping: 6, goAway: 7, windowUpdate: 8 };
-const flags = { ack: 0x1, endStream: 0x1, endHeaders: 0x4 } as const;
+export const prefixBytes = 5;
+export const types = {
+  data: 0,
+  headers: 1,
+  reset: 3,
+  settings: 4,
+  ping: 6,
+  goAway: 7,
+  windowUpdate: 8,
+};
+export const flags = { ack: 0x1, endStream: 0x1, endHeaders: 0x4 } as const;
 const windowMax = 2 ** 31 - 1;
-const windowFirst = 65_535;
-const settingInitialWindow = 4;
+export const windowFirst = 65_535;
+export const settingInitialWindow = 4;
 
 export type Frame = {
   readonly type: number;
   readonly flags: number;
+  readonly stream: number;
   readonly payload: Buffer;
 };
 
@@ -34,13 +43,18 @@ export function greeting(): Buffer {
   const settings = Buffer.alloc(6);
   settings.writeUInt16BE(settingInitialWindow, 0);
   settings.writeUInt32BE(windowMax, 2);
-  const window = Buffer.alloc(4);
-  window.writeUInt32BE(windowMax - windowFirst);
   return Buffer.concat([
     Buffer.from("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"),
     frame(types.settings, 0, 0, settings),
-    frame(types.windowUpdate, 0, 0, window),
+    windowUpdate(windowMax - windowFirst),
   ]);
+}
+
+/** Lets the server send that many more bytes on the connection. */
+export function windowUpdate(bytes: number): Buffer {
+  const increment = Buffer.alloc(4);
+  increment.writeUInt32BE(bytes);
+  return frame(types.windowUpdate, 0, 0, increment);
 }
 
 /** @returns the reply that this frame requires; null: none */
@@ -91,10 +105,14 @@ function text(value: string): Buffer {
 
 /** A gRPC message in an HTTP/2 frame. */
 export function bodyOf(message: Uint8Array, { isLast }: { readonly isLast: boolean }): Buffer {
+  return frame(types.data, isLast ? flags.endStream : 0, 0, withPrefix(message));
+}
+
+/** A gRPC message as it is sent: a flag, its length and its bytes. */
+export function withPrefix(message: Uint8Array): Buffer {
   const prefix = Buffer.alloc(prefixBytes);
   prefix.writeUInt32BE(message.length, 1);
-  const payload = Buffer.concat([prefix, message]);
-  return frame(types.data, isLast ? flags.endStream : 0, 0, payload);
+  return Buffer.concat([prefix, message]);
 }
 
 /** @returns head and body on that stream */
@@ -116,9 +134,10 @@ export function createFrameReader(onFrame: (frame: Frame) => void): (bytes: Buff
       const end = headBytes + pending.readUIntBE(0, 3);
       if (pending.length < end) return;
       const [type = 0, flagBits = 0] = [pending[3], pending[4]];
+      const stream = pending.readUInt32BE(5);
       const payload = pending.subarray(headBytes, end);
       pending = pending.subarray(end);
-      onFrame({ type, flags: flagBits, payload });
+      onFrame({ type, flags: flagBits, stream, payload });
     }
   };
 }

@@ -1,0 +1,163 @@
+/**
+ * A gRPC connection for requests and responses of any size: one call at a time, always of the same method. Unlike
+ * `connection.ts` it follows HTTP/2's flow control, and reads why a call failed.
+ */
+import { connect } from "node:net";
+import {
+  decodeHeaders,
+  type Header,
+  headerOf,
+  newTable,
+} from "../../../../../node/src/http/http2/hpack.ts";
+import {
+  createFrameReader,
+  endsStream,
+  type Frame,
+  flags,
+  frame,
+  greeting,
+  headOf,
+  prefixBytes,
+  replyTo,
+  settingInitialWindow,
+  types,
+  windowFirst,
+  windowUpdate,
+  withPrefix,
+} from "./frames.ts";
+
+export type Channel = {
+  /** @returns the response's message. @throws CallError */
+  call(message: Uint8Array): Promise<Buffer>;
+  isOpen(): boolean;
+  close(): void;
+};
+
+export class CallError extends Error {
+  override readonly name = "CallError";
+  /** gRPC's status code. */
+  readonly status: number;
+
+  constructor(status: number, message: string) {
+    super(message);
+    this.status = status;
+  }
+}
+
+export const statuses = { deadlineExceeded: 4, unavailable: 14 } as const;
+
+type Call = {
+  readonly result: PromiseWithResolvers<Buffer>;
+  readonly received: Buffer[];
+  readonly headers: Header[];
+  unsent: Buffer;
+  /** Bytes that the server has granted to this stream, less those sent. */
+  granted: number;
+};
+
+/** The largest frame that every server accepts. */
+const frameBytesMax = 16_384;
+/** The server's window is renewed after this many bytes. */
+const renewBytes = 65_536;
+
+/** @param silenceMsMax the connection is closed if nothing is sent or received for this long */
+export function openChannel(url: URL, path: string, silenceMsMax = 60_000): Channel {
+  const head = headOf(url, path);
+  const table = newTable();
+  const socket = connect({ host: url.hostname, port: Number(url.port), noDelay: true });
+  const windows = { connection: windowFirst, stream: windowFirst };
+  let current: Call | null = null;
+  let stream = -1;
+  let receivedBytes = 0;
+  let closeReason = "the connection was closed";
+
+  function send(call: Call): void {
+    while (call.unsent.length > 0) {
+      const window = Math.min(windows.connection, windows.stream + call.granted);
+      const length = Math.min(call.unsent.length, window, frameBytesMax);
+      if (length <= 0) return;
+      const flagBits = length === call.unsent.length ? flags.endStream : 0;
+      socket.write(frame(types.data, flagBits, stream, call.unsent.subarray(0, length)));
+      call.unsent = call.unsent.subarray(length);
+      call.granted -= length;
+      windows.connection -= length;
+    }
+  }
+
+  function onFrame(received: Frame): void {
+    const { type, payload } = received;
+    const reply = replyTo(received);
+    if (reply !== null) socket.write(reply);
+    const call = received.stream === stream ? current : null;
+    if (type === types.settings) windows.stream = initialWindowIn(payload) ?? windows.stream;
+    else if (type === types.windowUpdate) {
+      if (received.stream === 0) windows.connection += payload.readUInt32BE(0);
+      else if (call !== null) call.granted += payload.readUInt32BE(0);
+    } else if (type === types.headers) {
+      const headers = decodeHeaders(table, payload) ?? [];
+      call?.headers.push(...headers);
+    } else if (type === types.data) {
+      call?.received.push(payload);
+      receivedBytes += payload.length;
+    }
+    if (call === null || !endsStream(received)) return;
+    current = null;
+    settle(call);
+  }
+
+  const readFrames = createFrameReader(onFrame);
+  socket.write(greeting());
+  socket.on("data", (bytes: Buffer) => {
+    readFrames(bytes);
+    if (current !== null) send(current);
+    if (receivedBytes < renewBytes) return;
+    socket.write(windowUpdate(receivedBytes));
+    receivedBytes = 0;
+  });
+  socket.setTimeout(silenceMsMax, () =>
+    socket.destroy(new Error(`no response for ${silenceMsMax} ms`)),
+  );
+  socket.on("error", (error) => {
+    closeReason = error.message;
+  });
+  socket.on("close", () =>
+    current?.result.reject(new CallError(statuses.unavailable, closeReason)),
+  );
+
+  return {
+    call(message) {
+      if (socket.destroyed) return Promise.reject(new CallError(statuses.unavailable, closeReason));
+      const result = Promise.withResolvers<Buffer>();
+      current = { result, received: [], headers: [], unsent: withPrefix(message), granted: 0 };
+      stream += 2;
+      const headers = Buffer.from(stream === 1 ? head.first : head.later);
+      headers.writeUInt32BE(stream, 5);
+      socket.cork();
+      socket.write(headers);
+      send(current);
+      socket.uncork();
+      return result.promise;
+    },
+    isOpen: () => !socket.destroyed,
+    close: () => socket.destroy(),
+  };
+}
+
+function settle({ result, received, headers }: Call): void {
+  const status = headerOf(headers, "grpc-status");
+  if (status === "0") result.resolve(Buffer.concat(received).subarray(prefixBytes));
+  else if (status === undefined) {
+    result.reject(new CallError(statuses.unavailable, "the call ended without a status"));
+  } else {
+    const message = decodeURIComponent(headerOf(headers, "grpc-message") ?? `status ${status}`);
+    result.reject(new CallError(Number(status), message));
+  }
+}
+
+/** @returns null if these settings leave the streams' initial window as it is */
+function initialWindowIn(settings: Buffer): number | null {
+  for (let at = 0; at < settings.length; at += 6) {
+    if (settings.readUInt16BE(at) === settingInitialWindow) return settings.readUInt32BE(at + 2);
+  }
+  return null;
+}

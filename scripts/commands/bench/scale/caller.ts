@@ -1,0 +1,70 @@
+/** Makes the calls that fill and read a store. As etcd's clients do, it repeats those that a busy member turns away. */
+import { setTimeout as delay } from "node:timers/promises";
+import { CallError, openChannel, statuses } from "../load/etcd/channel.ts";
+
+export type Caller = {
+  /** @throws CallError if the call is refused for good, or still fails after `repeatForMs` */
+  call(message: Uint8Array): Promise<Buffer>;
+  close(): void;
+};
+
+export type Destination = {
+  readonly url: string;
+  /** The method's path, such as "/etcdserverpb.KV/Put". */
+  readonly path: string;
+  /** Called with the reason each time that a call is repeated. */
+  readonly onRepeat: (reason: string) => void;
+};
+
+const repeatForMs = 60_000;
+const pauseMs = 100;
+
+export function openCaller({ url, path, onRepeat }: Destination): Caller {
+  let channel = openChannel(new URL(url), path);
+  return {
+    async call(message) {
+      const endMs = performance.now() + repeatForMs;
+      for (;;) {
+        if (!channel.isOpen()) channel = openChannel(new URL(url), path);
+        try {
+          return await channel.call(message);
+        } catch (error) {
+          if (!isTemporary(error) || performance.now() > endMs) throw error;
+          onRepeat(error.message);
+          await delay(pauseMs);
+        }
+      }
+    },
+    close: () => channel.close(),
+  };
+}
+
+function isTemporary(error: unknown): error is CallError {
+  if (!(error instanceof CallError)) return false;
+  const { status, message } = error;
+  // A full store has the same status as too many requests.
+  return (
+    status === statuses.unavailable ||
+    status === statuses.deadlineExceeded ||
+    message.includes("too many requests")
+  );
+}
+
+/** Runs `job` for the numbers from 0 to `count - 1` on several connections. It stops at the first failure. */
+export async function callMany(
+  destination: Destination,
+  { count, connections }: { readonly count: number; readonly connections: number },
+  job: (caller: Caller, nth: number) => Promise<unknown>,
+): Promise<void> {
+  let next = 0;
+  async function work(): Promise<void> {
+    const caller = openCaller(destination);
+    try {
+      while (next < count) await job(caller, next++);
+    } finally {
+      next = count;
+      caller.close();
+    }
+  }
+  await Promise.all(Array.from({ length: Math.min(connections, count) }, work));
+}

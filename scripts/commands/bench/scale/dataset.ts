@@ -1,0 +1,47 @@
+/** The keys and values of a large store. Each value follows from its key, so that all can be verified and none is kept. */
+import { randomBytes } from "node:crypto";
+import { type Bytes, bytesOf } from "../../../../node/src/store/bytes.ts";
+import type { StoreSize } from "./plan.ts";
+
+export type Dataset = StoreSize & {
+  /** The index of the key that is loaded `nth`. Each index comes once, in scattered order. */
+  loadedAt(nth: number): number;
+  /** The same for the overwrites, in another order. */
+  overwrittenAt(nth: number): number;
+  loadedValue(index: number): Bytes;
+  /** The value after all overwrites. */
+  finalValue(index: number): Bytes;
+};
+
+const prefix = "scale/";
+const keyBytes = 32;
+/** Larger than any number of keys, so that their multiples reach every index. */
+const primes = { load: 15_485_863, overwrite: 32_452_843 };
+const noiseBytes = 1_048_576;
+
+/** Keys sort as their indexes do. */
+export function keyAt(index: number): Bytes {
+  return bytesOf(prefix + String(index).padStart(keyBytes - prefix.length, "0"));
+}
+
+export function createDataset(size: StoreSize): Dataset {
+  const { keys, valueBytes, overwrites } = size;
+  const noise = randomBytes(noiseBytes + valueBytes).toString("latin1");
+  const overwrittenAt = (nth: number) => (nth * primes.overwrite) % keys;
+  const isOverwritten = new Uint8Array(keys);
+  for (let nth = 0; nth < overwrites; nth++) isOverwritten[overwrittenAt(nth)] = 1;
+
+  function valueAt(index: number, generation: number): Bytes {
+    const label = `${index}/${generation}/`;
+    const start = ((2 * index + generation) * primes.load) % noiseBytes;
+    return bytesOf(label + noise.slice(start, start + valueBytes - label.length));
+  }
+
+  return {
+    ...size,
+    loadedAt: (nth) => (nth * primes.load) % keys,
+    overwrittenAt,
+    loadedValue: (index) => valueAt(index, 0),
+    finalValue: (index) => valueAt(index, isOverwritten[index] ?? 0),
+  };
+}

@@ -1,0 +1,119 @@
+/** Restarts and adds members, and reads what their processes use. */
+import { setTimeout as delay } from "node:timers/promises";
+import { create } from "../../../../node/src/commands/etcd/message.ts";
+import { rangeRequest, rangeResponse } from "../../../../node/src/commands/etcd/schema.ts";
+import { decode, encode } from "../../../../node/src/commands/etcd/wire.ts";
+import { type Usage, usageOf } from "../../../lib/usage.ts";
+import { becomes } from "../../../lib/wait.ts";
+import { openChannel } from "../load/etcd/channel.ts";
+import { paths } from "../load/etcd/operations.ts";
+import type { GrowingSubject, Subject } from "../subject.ts";
+import { usagesOf } from "../throughput.ts";
+import { keyAt } from "./dataset.ts";
+
+/** From the start of a member's process until it serves. */
+export type StartCost = { readonly wallSeconds: number; readonly cpuSeconds: number };
+
+const serveTimeoutMs = 600_000;
+const leaderTimeoutMs = 60_000;
+/** A member may hold a read that it got too early, so a new one is sent after this time. */
+const readTimeoutMs = 1_000;
+const readPauseMs = 50;
+const sampleEveryMs = 100;
+/** A member is quiet if it takes less than this share of a core for this long. */
+const quiet = { share: 0.1, forMs: 1_000, timeoutMs: 60_000 };
+
+/** @returns the position of the leader, once there is one */
+export async function awaitLeader(subject: Subject): Promise<number> {
+  let leader = -1;
+  const isKnown = async () => {
+    leader = await subject.leader().catch(() => -1);
+    return leader >= 0;
+  };
+  if (await becomes(isKnown, leaderTimeoutMs)) return leader;
+  throw new Error(`there is no leader after ${leaderTimeoutMs / 1_000} s`);
+}
+
+/** Starts a member that was killed. */
+export async function restartMember(subject: Subject, position: number): Promise<StartCost> {
+  await subject.restart(position);
+  return untilServing(subject, position);
+}
+
+export async function addMember(subject: GrowingSubject): Promise<StartCost> {
+  await subject.addMember();
+  return untilServing(subject, subject.members.length - 1);
+}
+
+/** Waits until the member answers a linearizable read of a loaded key, and takes part in the cluster. */
+export async function untilServing(subject: Subject, position: number): Promise<StartCost> {
+  const startedMs = performance.now();
+  while (!(await servesRead(subject.urls[position] ?? ""))) {
+    readUsage(subject, position);
+    if (performance.now() - startedMs > serveTimeoutMs) {
+      throw new Error(
+        `${subject.members[position]?.name} serves no read after ${serveTimeoutMs / 1_000} s`,
+      );
+    }
+    await delay(readPauseMs);
+  }
+  await subject.ready(position);
+  const wallSeconds = (performance.now() - startedMs) / 1_000;
+  return { wallSeconds, cpuSeconds: readUsage(subject, position).cpuSeconds };
+}
+
+async function servesRead(url: string): Promise<boolean> {
+  const channel = openChannel(new URL(url), paths.range, readTimeoutMs);
+  const request = encode(rangeRequest, create(rangeRequest, { key: keyAt(0) }));
+  const response = await channel.call(request).catch(() => null);
+  channel.close();
+  return response !== null && decode(rangeResponse, response).kvs.length === 1;
+}
+
+/**
+ * Waits until no member works in the background any more, as it does to build its Merkle tree.
+ *
+ * @returns false if a member is still busy after a minute
+ */
+export function becomesQuiet(subject: Subject): Promise<boolean> {
+  const isQuiet = async () => (await busiestShare(subject, quiet.forMs)) < quiet.share;
+  return becomes(isQuiet, quiet.timeoutMs);
+}
+
+/** @returns the share of a core that the busiest member takes during the next `durationMs` */
+export async function busiestShare(subject: Subject, durationMs: number): Promise<number> {
+  const cpuSeconds = () =>
+    subject.members.map((_, position) => readUsage(subject, position).cpuSeconds);
+  const [before, startedMs] = [cpuSeconds(), performance.now()];
+  await delay(durationMs);
+  const spent = cpuSeconds().map((seconds, position) => seconds - (before[position] ?? 0));
+  return (1_000 * Math.max(...spent)) / (performance.now() - startedMs);
+}
+
+/** @returns the most anonymous memory that any member had while `work` ran, in MiB */
+export async function peakMemoryDuring(
+  subject: Subject,
+  work: () => Promise<void>,
+): Promise<number> {
+  let peakMiB = 0;
+  const sample = () => {
+    // A process that is just ending has no figure for its memory.
+    peakMiB = Math.max(peakMiB, ...usagesOf(subject).map((usage) => usage?.anonymousMiB || 0));
+  };
+  const timer = setInterval(sample, sampleEveryMs);
+  try {
+    await work();
+    sample();
+    return peakMiB;
+  } finally {
+    clearInterval(timer);
+  }
+}
+
+/** @throws Error if the member does not run */
+export function readUsage({ members }: Subject, position: number): Usage {
+  const member = members[position];
+  const usage = member === undefined ? null : usageOf(member);
+  if (usage === null) throw new Error(`${member?.name} does not run`);
+  return usage;
+}

@@ -1,0 +1,69 @@
+/** The parts of `bench --scale`, their sizes, and the disk space that they need. */
+
+export const parts = ["values", "keys", "watchers", "leases", "puts", "large"] as const;
+export type Part = (typeof parts)[number];
+
+export type StoreSize = {
+  readonly keys: number;
+  readonly valueBytes: number;
+  /** Single puts of existing keys that follow the loading. At most `keys`. */
+  readonly overwrites: number;
+};
+
+export type Sizes = {
+  readonly values: StoreSize;
+  readonly keys: StoreSize;
+  readonly large: StoreSize;
+  readonly watchers: number;
+  readonly leases: number;
+};
+
+/** The limit of each member in the part `large`, at every size. */
+export const memoryLimitBytes = 2 * 1_024 ** 3;
+
+/** @param factor 1 for the sizes that the goals are set for */
+export function sizesAt(factor: number): Sizes {
+  const scaled = (count: number) => Math.round(count * factor);
+  return {
+    values: { keys: scaled(200_000), valueBytes: 5_000, overwrites: scaled(20_000) },
+    keys: { keys: scaled(1_000_000), valueBytes: 100, overwrites: scaled(20_000) },
+    large: { keys: scaled(1_000_000), valueBytes: 5_000, overwrites: scaled(200_000) },
+    watchers: scaled(10_000),
+    leases: scaled(100_000),
+  };
+}
+
+/** For logs, and for the space that members reserve in advance. */
+const baseBytes = 1e9;
+/** Three members and a new one. */
+const copies = 4;
+/** What a member keeps beside each value: its key, revisions and hashes. */
+const overheadBytes = 100;
+/** Bytes on disk for each byte written. etcd takes the most, and does not run the part `large`. */
+const amplification = { values: 2.5, keys: 2.5, large: 1.5 } as const;
+
+/**
+ * Each part removes its data before the next begins, so the largest one counts.
+ *
+ * @returns why the parts do not fit on the disk; null if they do
+ */
+export function checkDiskSpace(
+  chosen: readonly Part[],
+  sizes: Sizes,
+  freeBytes: number,
+): string | null {
+  const neededBy = (part: Part) => baseBytes + storeBytes(part, sizes);
+  const [largest] = chosen.toSorted((a, b) => neededBy(b) - neededBy(a));
+  if (largest === undefined || neededBy(largest) <= freeBytes) return null;
+  const inGb = (bytes: number) => `${(bytes / 1e9).toFixed(1)} GB`;
+  return (
+    `the part "${largest}" needs about ${inGb(neededBy(largest))} of disk space, and ${inGb(freeBytes)} are free; ` +
+    "make room, leave that part out, or choose a smaller --size"
+  );
+}
+
+function storeBytes(part: Part, sizes: Sizes): number {
+  if (part !== "values" && part !== "keys" && part !== "large") return 0;
+  const { keys, overwrites, valueBytes } = sizes[part];
+  return copies * amplification[part] * (keys + overwrites) * (valueBytes + overheadBytes);
+}

@@ -1,0 +1,154 @@
+/** Runs the chosen parts of `bench --scale` one after another. A part that fails keeps its figures so far. */
+import { statfsSync } from "node:fs";
+import { join } from "node:path";
+import { reasonOf, StartError } from "../../../lib/failure.ts";
+import { complain } from "../../../lib/terminal.ts";
+import { type Cluster, type ClustersOptions, withClusters } from "./clusters.ts";
+import {
+  measureEndurance,
+  measureLeases,
+  measurePuts,
+  measureStore,
+  measureWatchers,
+  type Recorder,
+} from "./measure.ts";
+import { createMemoryLimit } from "./memoryLimit.ts";
+import { checkDiskSpace, memoryLimitBytes, type Part, sizesAt } from "./plan.ts";
+import {
+  compareFigures,
+  type Failure,
+  type Figure,
+  reportScale,
+  type ScaleFigures,
+} from "./report.ts";
+import { formatNumber } from "./rows.ts";
+
+export type ScaleOptions = {
+  readonly parts: readonly Part[];
+  readonly size: number;
+  /** Duration of each round of puts. */
+  readonly seconds: number;
+  readonly warmUp: number;
+  /** The program etcd; null: this cluster is measured alone. */
+  readonly etcd: string | null;
+  readonly dataDir: string;
+  /** Gets the members' logs of parts that fail. */
+  readonly logDir: string;
+  readonly signal: AbortSignal;
+};
+
+/** Runs `work` on fresh clusters, and notes its failure instead of throwing. */
+type Attempt = (
+  choice: Partial<ClustersOptions>,
+  work: (clusters: readonly Cluster[]) => Promise<void>,
+) => Promise<void>;
+
+/** Three members and a new one. */
+const nodeCountMax = 4;
+
+/** @throws StartError if the disk is too small; the signal's reason */
+export async function runScale(options: ScaleOptions): Promise<ScaleFigures> {
+  const { parts, size, etcd, dataDir } = options;
+  const { bavail, bsize } = statfsSync(dataDir);
+  const shortage = checkDiskSpace(parts, sizesAt(size), bavail * bsize);
+  if (shortage !== null) throw new StartError(shortage);
+  const notes = [
+    ...(etcd === null ? ["etcd is not on the PATH, so this cluster is measured alone."] : []),
+    ...(size < 1 ? [`Sizes are ${size} of those that the goals are set for.`] : []),
+  ];
+  for (const note of notes) complain(note);
+  const results: ScaleFigures[] = [];
+  for (const part of parts) {
+    const result = await runPart(part, options);
+    complain(`\n${reportScale(result)}\n`);
+    results.push(result);
+  }
+  return {
+    size,
+    rows: results.flatMap((result) => result.rows),
+    failures: results.flatMap((result) => result.failures),
+    notes: [...notes, ...results.flatMap((result) => result.notes)],
+  };
+}
+
+async function runPart(part: Part, options: ScaleOptions): Promise<ScaleFigures> {
+  const { size, etcd, signal } = options;
+  const figures: Figure[] = [];
+  const failures: Failure[] = [];
+  const notes: string[] = [];
+  const failedCalls = new Map<string, number>();
+  const recorder: Recorder = {
+    sizes: sizesAt(size),
+    seconds: options.seconds,
+    warmUpSeconds: options.warmUp,
+    record: ({ side }, row, value, caveat = null) => figures.push({ row, side, value, caveat }),
+    announce: ({ name }, step) =>
+      complain(`${process.uptime().toFixed(0).padStart(4)} s  ${part}, ${name}: ${step}`),
+    note: (text) => notes.push(`${part}: ${text}`),
+    countFailedCalls({ name }, reason, count) {
+      const what = `calls to ${name} failed (${reason})`;
+      failedCalls.set(what, (failedCalls.get(what) ?? 0) + count);
+    },
+  };
+  const defaults: ClustersOptions = {
+    withOurs: true,
+    etcd,
+    adaptNode: (_, command) => command,
+    dataDir: join(options.dataDir, part),
+    logDir: join(options.logDir, part),
+    signal,
+  };
+  const attempt: Attempt = (choice, work) =>
+    withClusters({ ...defaults, ...choice }, work).catch((error: unknown) => {
+      signal.throwIfAborted();
+      const subject = choice.withOurs === false ? "etcd: " : "";
+      failures.push({ part, reason: subject + reasonOf(error) });
+    });
+  await measurePart(part, recorder, attempt, etcd !== null);
+  for (const [what, count] of failedCalls) recorder.note(`${formatNumber(count)} ${what}.`);
+  return { size, rows: compareFigures(part, size, figures), failures, notes };
+}
+
+async function measurePart(
+  part: Part,
+  recorder: Recorder,
+  attempt: Attempt,
+  hasEtcd: boolean,
+): Promise<void> {
+  switch (part) {
+    case "values":
+    case "keys": {
+      // One cluster runs at a time, so that each has the machine's memory and disk to itself.
+      const work = forEachCluster((cluster) => measureStore(recorder, cluster, part));
+      await attempt({ etcd: null }, work);
+      if (hasEtcd) await attempt({ withOurs: false }, work);
+      return;
+    }
+    case "watchers":
+      return await attempt({}, (clusters) => measureWatchers(recorder, clusters));
+    case "leases":
+      return await attempt({}, (clusters) => measureLeases(recorder, clusters));
+    case "puts":
+      return await attempt({}, (clusters) => measurePuts(recorder, clusters));
+    case "large": {
+      const { refusal, adaptNode, remove } = createMemoryLimit(memoryLimitBytes, nodeCountMax);
+      const work = forEachCluster((cluster) =>
+        measureEndurance(recorder, cluster, refusal === null),
+      );
+      if (refusal !== null) {
+        recorder.note(
+          `the memory limit is not enforced (${refusal}). It needs the right to make cgroups, as root has.`,
+        );
+      }
+      return await attempt({ etcd: null, adaptNode }, work).finally(remove);
+    }
+    default:
+      return part satisfies never;
+  }
+}
+
+function forEachCluster(work: (cluster: Cluster) => Promise<void>) {
+  return async (clusters: readonly Cluster[]): Promise<void> => {
+    for (const cluster of clusters) await work(cluster);
+  };
+}

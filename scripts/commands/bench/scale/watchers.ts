@@ -1,0 +1,63 @@
+/** Watchers of keys that nobody writes, each on a key of its own. */
+import { create } from "../../../../node/src/commands/etcd/message.ts";
+import {
+  watchCreateRequest,
+  watchRequest,
+  watchResponse,
+} from "../../../../node/src/commands/etcd/schema.ts";
+import { decode, encode } from "../../../../node/src/commands/etcd/wire.ts";
+import { becomes } from "../../../lib/wait.ts";
+import { openGrpc } from "../load/etcd/connection.ts";
+import { frame, types, withPrefix } from "../load/etcd/frames.ts";
+import { paths } from "../load/etcd/operations.ts";
+import { keyAt } from "./dataset.ts";
+
+export type Watchers = {
+  /** @throws Error if a watch was cancelled or its stream has ended */
+  requireOpen(): void;
+  close(): void;
+};
+
+/** Their requests fit into one frame. */
+const watchersPerStream = 100;
+const createTimeoutMs = 60_000;
+
+/** Resolves once the member has confirmed every watch. */
+export async function openWatchers(url: string, count: number): Promise<Watchers> {
+  let created = 0;
+  let failure: string | null = null;
+  const streams = Array.from({ length: Math.ceil(count / watchersPerStream) }, (_, nth) => {
+    const stream = openGrpc(new URL(url), paths.watch, {
+      onMessage(message) {
+        const response = decode(watchResponse, message);
+        if (response.canceled) failure ??= `a watch was cancelled: ${response.cancel_reason}`;
+        else if (response.created) created += 1;
+      },
+      onEnd() {
+        failure ??= "a stream of watches has ended";
+      },
+    });
+    const first = nth * watchersPerStream;
+    const length = Math.min(watchersPerStream, count - first);
+    const requests = Array.from({ length }, (_, offset) => watchOf(first + offset));
+    stream.call(frame(types.data, 0, 0, Buffer.concat(requests)));
+    return stream;
+  });
+  const watchers: Watchers = {
+    requireOpen() {
+      if (failure !== null) throw new Error(failure);
+    },
+    close() {
+      for (const stream of streams) stream.close();
+    },
+  };
+  await becomes(() => created === count || failure !== null, createTimeoutMs);
+  if (created === count) return watchers;
+  watchers.close();
+  throw new Error(failure ?? `only ${created} of ${count} watches were confirmed in time`);
+}
+
+function watchOf(index: number): Buffer {
+  const create_request = create(watchCreateRequest, { key: keyAt(index) });
+  return withPrefix(encode(watchRequest, create(watchRequest, { create_request })));
+}
