@@ -18,6 +18,8 @@ services:
     cap_add: [DAC_OVERRIDE]
     security_opt: ["no-new-privileges:true"]
     tmpfs: ["/tmp:size=64m"]
+    # The store's memory quota follows this limit, or else the CVM's memory: see docs/store.md.
+    # mem_limit: NODE_MEMORY_LIMIT
     # "" is unset: the node's own default, as docs/configuration.md has it.
     environment:
       # Each member's own, from its host. By default dstack's gateway leads there, under GATEWAY_DOMAIN; the
@@ -45,6 +47,8 @@ services:
       VOTE_FALLBACK_MS: "2000"
       CALL_MS_MAX: "5000"
       SNAPSHOT_EVERY: "20000"
+      STORE_MEMORY_QUOTA: ""
+      STORE_DISK_QUOTA: ""
       COLD_START: "all"
       ACCEPT_DATA_LOSS: ""
       MAX_CHAIN_LAG_MS: ""

@@ -18,6 +18,7 @@ import { becomeMember, placeForServices } from "./parts/member.ts";
 import { memberDirectory } from "./parts/memberDirectory.ts";
 import type { NodeOptions, NodeParts } from "./parts/nodeParts.ts";
 import { meetPeers, monitorEndpoints } from "./parts/peers.ts";
+import { findQuotas } from "./parts/quotas.ts";
 import { startDaemons } from "./runtime/hosting/daemons.ts";
 import { newNodeState } from "./runtime/nodeState.ts";
 import { createElectionLog } from "./runtime/report/electionLog.ts";
@@ -39,7 +40,7 @@ const handOverMsMax = 2_000;
 /**
  * Opens the disk and the HTTP server; everything else follows as the world answers.
  *
- * @throws StorageError, ListenError: what no waiting would mend
+ * @throws StorageError, QuotaError, ListenError: what no waiting would mend
  */
 export async function startNode(options: NodeOptions): Promise<Node> {
   const { config, version } = options;
@@ -66,6 +67,7 @@ export async function startNode(options: NodeOptions): Promise<Node> {
     durability: config.durability,
     acceptedDamageIds: config.acceptedDamageIds,
   });
+  const quotas = await findQuotas(config, log);
   const ending = new AbortController();
   const { signal } = ending;
   const parts: NodeParts = {
@@ -75,6 +77,7 @@ export async function startNode(options: NodeOptions): Promise<Node> {
     identity,
     tlsKey,
     journal,
+    quotas,
     nodeState,
     elections,
     signal,

@@ -23,6 +23,7 @@ import {
   type SharedPort,
   sharedPortsMax,
 } from "./sharedPorts.ts";
+import { mebibyte } from "./sizes.ts";
 import { unknownVariables } from "./unknownVariables.ts";
 import {
   oneOf,
@@ -40,6 +41,7 @@ import {
   readTokenId,
   readUrl,
   secret,
+  size,
   text,
   url,
   wholeNumber,
@@ -122,6 +124,10 @@ export type Config = {
   /** A member that is silent for this long is removed; null for never. */
   readonly removeAfterMs: number | null;
   readonly snapshotEvery: number;
+  /** Maximum memory for the store; null for the most that is safe. */
+  readonly storeMemoryQuotaBytes: number | null;
+  /** Maximum size of the live values in files; null for a share of the disk. */
+  readonly storeDiskQuotaBytes: number | null;
   /**
    * The hash of the store's root password. If it is empty, permissions are on and no
    * password fits; null if they are off.
@@ -267,6 +273,8 @@ const schema = z.object({
     readRootPassword,
   ).optional(),
   SNAPSHOT_EVERY: wholeNumber(100, 10_000_000).default(20_000),
+  STORE_MEMORY_QUOTA: size(mebibyte).optional(),
+  STORE_DISK_QUOTA: size(mebibyte).optional(),
   COLD_START: oneOf(["all", "majority"]).default("all"),
   ACCEPT_DATA_LOSS: text(
     "the ids that /health names, 16 hex digits each, separated by commas",
@@ -389,6 +397,8 @@ function configOf(variables: Variables): Config {
     anchorEveryMs: variables.ANCHOR_EVERY_MS ?? null,
     removeAfterMs: variables.REMOVE_AFTER_MS ?? null,
     snapshotEvery: variables.SNAPSHOT_EVERY,
+    storeMemoryQuotaBytes: variables.STORE_MEMORY_QUOTA ?? null,
+    storeDiskQuotaBytes: variables.STORE_DISK_QUOTA ?? null,
     coldStart: variables.COLD_START,
     acceptedDamageIds: variables.ACCEPT_DATA_LOSS,
     maxChainLagMs: variables.MAX_CHAIN_LAG_MS ?? null,

@@ -4,6 +4,7 @@ import { X509Certificate } from "node:crypto";
 import { isIP } from "node:net";
 import { z } from "zod";
 import { pemIn } from "../textFile.ts";
+import { formatMebibytes, readSize } from "./sizes.ts";
 
 /** @param read returns undefined for an unexpected value */
 export function text<Value>(expected: string, read: (value: string) => Value | undefined) {
@@ -21,6 +22,15 @@ export function wholeNumber(min: number, max: number) {
   return text(`a whole number from ${min} to ${max}`, (value) => {
     const number = /^[0-9]{1,15}$/.test(value) ? Number(value) : Number.NaN;
     return number >= min && number <= max ? number : undefined;
+  });
+}
+
+/** The minimum catches a number whose unit was forgotten. */
+export function size(bytesMin: number) {
+  const examples = "such as 512MiB, 2g or a number of bytes";
+  return text(`a size of at least ${formatMebibytes(bytesMin)}, ${examples}`, (value) => {
+    const bytes = readSize(value);
+    return bytes !== undefined && bytes >= bytesMin ? bytes : undefined;
   });
 }
 

@@ -1,4 +1,3 @@
-import { getHeapStatistics } from "node:v8";
 import { sha256 } from "@noble/hashes/sha2";
 import type { ClusterChain } from "../chain/chain.ts";
 import {
@@ -7,7 +6,6 @@ import {
 } from "../chain/signed/checkpointTypedData.ts";
 import { signText } from "../chain/signed/signatures.ts";
 import { createVoteRecoverer, createVoteSigner } from "../chain/signed/votes.ts";
-import { storeShareOfHeap } from "../commands/limits.ts";
 import { addressWith } from "../config/placeholders.ts";
 import { protocolSettings } from "../config/protocol.ts";
 import type { Setup } from "../consensus/state/replica.ts";
@@ -61,7 +59,8 @@ export async function becomeMember(
     url,
     secretOf: enclave.secret,
     shareWallet: (key, rpcUrls) => chain.share(walletOf(Buffer.from(key, "hex")), rpcUrls),
-    quotaBytes: getHeapStatistics().heap_size_limit * storeShareOfHeap,
+    quotaBytes: parts.quotas.memoryBytes,
+    diskQuotaBytes: parts.quotas.diskBytes,
     snapshotEvery: config.snapshotEvery,
     callMsMax: config.callMsMax,
     waitingMax: 4_096,

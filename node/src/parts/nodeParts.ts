@@ -2,6 +2,7 @@
 
 import type { Watch } from "../chain/contract/watch.ts";
 import type { Config } from "../config/config.ts";
+import type { Quotas } from "../config/quotas.ts";
 import type { Files } from "../files.ts";
 import type { AnyService } from "../framework/anyService.ts";
 import type { NodeState } from "../runtime/nodeState.ts";
@@ -27,6 +28,7 @@ export type NodeParts = NodeOptions & {
   /** The hash of the clients' TLS key, as in quotes. */
   readonly tlsKey: string;
   readonly journal: Journal;
+  readonly quotas: Quotas;
   readonly nodeState: NodeState;
   readonly elections: ElectionLog;
   /** Sets what the node waits for, which clients can see; null for nothing. */

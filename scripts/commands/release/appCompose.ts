@@ -12,8 +12,9 @@ import { readConfig } from "../../../node/src/config/config.ts";
 import { leftToHost } from "../../../node/src/config/leftToHost.ts";
 import { keysNeeded } from "../../../node/src/config/rpcUrls.ts";
 import { parseAppCompose } from "./composeHash.ts";
+import { memoryLimitProblems, withMemoryLimit } from "./memoryLimit.ts";
 
-/** Values by the names of a node's variables. */
+/** Values by the names of a node's variables, and `NODE_MEMORY_LIMIT`. */
 export type ClusterValues = Readonly<Record<string, string>>;
 
 const imageVariable = /\$\{NODE_IMAGE\b[^}]*\}/g;
@@ -85,9 +86,11 @@ export function problemsIn(values: ClusterValues): readonly string[] {
   }
   const keys = Array.from({ length: keysNeeded([urls, others]) }, () => "key");
   const member = { ENDPOINT: "https://node.example", PEER_ENDPOINT: "node.example:443" };
-  const read = readConfig({ ...values, ...member, RPC_KEYS: keys.join() });
+  const { NODE_MEMORY_LIMIT: limit = "", ...variables } = values;
+  const { STORE_MEMORY_QUOTA: quota = "" } = variables;
+  const read = readConfig({ ...variables, ...member, RPC_KEYS: keys.join() });
   // Here all variables are meant for the node.
-  return read.ok ? read.warnings : read.problems;
+  return [...(read.ok ? read.warnings : read.problems), ...memoryLimitProblems(limit, quota)];
 }
 
 const places: Readonly<Record<string, string>> = {
@@ -119,7 +122,8 @@ export function secretsIn(values: ClusterValues): readonly string[] {
 export function appComposeOf(template: Uint8Array, values: ClusterValues): string {
   const content = parseAppCompose(template);
   const { docker_compose_file: before } = content;
-  const text = Object.entries(values).reduce(withValue, String(before));
+  const { NODE_MEMORY_LIMIT: limit = "", ...variables } = values;
+  const text = Object.entries(variables).reduce(withValue, withMemoryLimit(String(before), limit));
   const { DOCKER_SOCKET: socket = "", FRONT_PORTS: fronts = "" } = values;
   const published = fronts === "" ? text : withPorts(text, fronts);
   const docker_compose_file = socket === "" ? published : withEngine(published);

@@ -136,3 +136,26 @@ test("every variable has a place in the release's file, or one that says why not
     "the release's compose file has no OTHER",
   );
 });
+
+test("quotas and the container's memory limit go into the measured text", () => {
+  const nodeOf = (values: Record<string, string>) => {
+    expect(problemsIn({ ...cluster, ...values })).toEqual([]);
+    const file = read(appComposeOf(bytes(template), { ...cluster, ...values }));
+    expect(file.allowed_envs).toEqual(leftToHost);
+    return parse(file.docker_compose_file).services.node;
+  };
+  const quotas = { STORE_MEMORY_QUOTA: "300MiB", STORE_DISK_QUOTA: "4GB" };
+  expect(nodeOf({ ...quotas, NODE_MEMORY_LIMIT: "1.5g" })).toMatchObject({
+    mem_limit: 1_536 * 2 ** 20,
+    environment: quotas,
+  });
+  expect(nodeOf({ NODE_MEMORY_LIMIT: "" })).not.toHaveProperty("mem_limit");
+});
+
+test.each([
+  [{ NODE_MEMORY_LIMIT: "2048" }, "NODE_MEMORY_LIMIT: expected a size of at least 640MiB"],
+  [{ NODE_MEMORY_LIMIT: "much" }, "NODE_MEMORY_LIMIT: expected a size"],
+  [{ NODE_MEMORY_LIMIT: "2g", STORE_MEMORY_QUOTA: "1g" }, "expected at most 448MiB, got 1024MiB"],
+])("memory settings with which no node would run are refused: %j", (values, problem) => {
+  expect(problemsIn({ ...cluster, ...values })).toEqual([expect.stringContaining(problem)]);
+});

@@ -120,6 +120,7 @@ async function join(options: NodeOptions, nodeState: ReturnType<typeof newNodeSt
       throw new Error("the simulation has no wallets");
     },
     quotaBytes: scenario.quotaBytes,
+    diskQuotaBytes: Number.POSITIVE_INFINITY,
     snapshotEvery: scenario.snapshotEvery,
     callMsMax: scenario.callMsMax,
     waitingMax: 4_096,
