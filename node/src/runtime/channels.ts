@@ -7,6 +7,7 @@ import { memberOf } from "../consensus/state/roster.ts";
 import { describe, reasonOf } from "../errors.ts";
 import { trackAttesting } from "./attesting.ts";
 import { CallError, type Calls } from "./calls/calls.ts";
+import { type CommandBudget, createCommandBudget } from "./calls/commandBudget.ts";
 import { clockService, confirmTime, encodeTime } from "./clock/clockMonitor.ts";
 import { statementOf } from "./contract/statements.ts";
 import type { Member, MemberOptions } from "./member.ts";
@@ -50,6 +51,7 @@ export function peerEventsFor(
   options: MemberOptions & Pick<Member, "clock" | "peers">,
 ): PeerEvents {
   const { log, hurryView, refreshView, recoverVoter, count } = options;
+  const budget = createCommandBudget();
   const deliver = (from: Boot, message: Message) =>
     runner.input({ kind: "received", from, message });
 
@@ -95,7 +97,7 @@ export function peerEventsFor(
         const ready = confirmedReadIndex(runner.replica(), from, request.confirmedTerm);
         if (ready !== null) return { kind: "read-index", index: ready.index, term: ready.term };
       }
-      if (request.kind !== "service") return answer(runner, calls, request);
+      if (request.kind !== "service") return answer(runner, calls, budget, request);
       if (request.service === clockService)
         return { kind: "service", answer: encodeTime(options.clock) };
       return answerOf(options.answerMember(request.service, request.payload));
@@ -117,6 +119,7 @@ const reasonMax = 1_000;
 async function answer(
   runner: Runner,
   calls: Calls,
+  budget: CommandBudget,
   request: Exclude<PeerRequest, { kind: "service" }>,
 ): Promise<PeerResponse> {
   try {
@@ -124,10 +127,16 @@ async function answer(
       const ready = await calls.read((ticket) => runner.read(ticket));
       return { kind: "read-index", ...ready };
     }
-    const { index, term, result } = await calls.command((ticket) =>
-      runner.propose(ticket, request.payload),
-    );
-    return { kind: "committed", index, term, result: Buffer.from(result, "latin1") };
+    const { payload } = request;
+    budget.take(payload.length);
+    try {
+      const { index, term, result } = await calls.command((ticket) =>
+        runner.propose(ticket, payload),
+      );
+      return { kind: "committed", index, term, result: Buffer.from(result, "latin1") };
+    } finally {
+      budget.release(payload.length);
+    }
   } catch (error) {
     if (error instanceof CallError) return { kind: "failed", fault: error.fault };
     throw error;

@@ -1,9 +1,10 @@
 /** The core takes a member's vote at its word, so the runtime lets through only votes that the member has signed. */
 import { setImmediate as turn } from "node:timers/promises";
 import { describe, expect, test, vi } from "vitest";
+import { commandBytesMax } from "../../../node/src/commands/limits.ts";
 import type { NoConfidence, Removal } from "../../../node/src/consensus/message.ts";
 import { type MemberId, mandate, term } from "../../../node/src/consensus/state/ids.ts";
-import type { Calls } from "../../../node/src/runtime/calls/calls.ts";
+import { type Calls, createCalls } from "../../../node/src/runtime/calls/calls.ts";
 import { peerEventsFor } from "../../../node/src/runtime/channels.ts";
 import type { MemberOptions } from "../../../node/src/runtime/member.ts";
 import type { Peers } from "../../../node/src/runtime/ports.ts";
@@ -104,4 +105,23 @@ test("a leader starts a round for a follower's read only if the request does not
   expect(round).not.toHaveBeenCalled();
   expect(await request(b, { kind: "read-index" })).toEqual(ready);
   expect(round).toHaveBeenCalledOnce();
+});
+
+test("a leader limits the bytes of the commands that other members have passed on", async () => {
+  const calls = createCalls({ commandMsMax: 1, readMsMax: 1, waitingMax: 4_096 }, () => 0);
+  const propose = vi.fn();
+  const events = peerEventsFor({ propose } as unknown as Runner, calls, {
+    ...({} as MemberOptions),
+    clock: startMachine().clock,
+    peers: () => null,
+  });
+  const payload = new Uint8Array(commandBytesMax);
+  const passOn = () => events.request(b, { kind: "command", payload });
+  const admitted = Array.from({ length: 64 }, passOn);
+  expect(await passOn()).toMatchObject({ kind: "failed", fault: { code: "overloaded" } });
+  expect(propose).toHaveBeenCalledTimes(64);
+  calls.abandon();
+  await Promise.all(admitted);
+  void passOn();
+  expect(propose).toHaveBeenCalledTimes(65);
 });

@@ -1,10 +1,12 @@
 import { expect, test } from "vitest";
 import { term } from "../../../node/src/consensus/state/ids.ts";
+import { append, logAfter, origin } from "../../../node/src/consensus/state/log.ts";
 import type { Replica } from "../../../node/src/consensus/state/replica.ts";
-import { batchMax, createIntake } from "../../../node/src/runtime/intake.ts";
+import { batchMax, createIntake, uncommittedBytesMax } from "../../../node/src/runtime/intake.ts";
+import { chain } from "../consensus/support.ts";
 
 const leadership = { term: term(2), stage: "active", goesOn: false };
-const leader = { leadership } as Replica;
+const leader = { leadership, log: logAfter(origin), commitIndex: 0 } as Replica;
 const follower = { leadership: null } as Replica;
 const goesOn = {
   leadership: { ...leadership, stage: "starting", goesOn: true, quorumAwakeMs: 0 },
@@ -120,4 +122,28 @@ test("nothing is carried out before the state is there", () => {
   expect(taken(leader)).toBe(0);
   log.isReady = true;
   expect(taken(leader)).toBe(2);
+});
+
+test("commands wait while the uncommitted log is large, even if its callers have given up", () => {
+  const { propose, taken } = open();
+  const bytes = new Uint8Array(uncommittedBytesMax / 2);
+  const entries = chain([
+    [2, { kind: "mark" }],
+    [2, { kind: "mark" }],
+  ]).map((entry) => ({ ...entry, bytes }));
+  const stalled = { ...leader, log: append(leader.log, entries) };
+  propose(1);
+  expect(taken(stalled)).toBe(0);
+  expect(taken({ ...stalled, commitIndex: 1 })).toBe(1);
+});
+
+test("commands that were given up are dropped while the state is not there yet", () => {
+  const { log, givenUp, propose, taken } = open();
+  log.isReady = false;
+  propose(1);
+  givenUp.add(1);
+  taken(leader);
+  givenUp.clear();
+  log.isReady = true;
+  expect(taken(leader)).toBe(0);
 });

@@ -1,6 +1,7 @@
 /** Admits only as many client calls as the service can answer in good time. */
 import { ClusterError } from "../../errors.ts";
 import { overloaded } from "../../runtime/calls/calls.ts";
+import { createCommandBudget } from "../../runtime/calls/commandBudget.ts";
 import type { Room } from "../../runtime/report/live.ts";
 import type { Service } from "../../runtime/service.ts";
 import {
@@ -50,9 +51,16 @@ export function guardService(service: Service, limits: ConcurrencyBounds = callL
   const proofs = createConcurrencyLimit(exactly(proofsMax), nowMs);
   // The same process also verifies members' quotes, one after another, at tens of milliseconds each.
   const admissions = createConcurrencyLimit(exactly(quotesMax), nowMs);
+  const budget = createCommandBudget();
 
-  async function within<T>(window: ConcurrencyLimit, call: () => Promise<T>): Promise<T> {
+  /** @param bytes the size of a command; 0 for other calls */
+  async function within<T>(
+    window: ConcurrencyLimit,
+    call: () => Promise<T>,
+    bytes = 0,
+  ): Promise<T> {
     if (!window.hasRoom()) throw overloaded(`${window.allowed()} calls are under way already`);
+    if (bytes > 0) budget.take(bytes);
     const sinceMs = nowMs();
     let ending: Ending = "answered";
     window.begin();
@@ -62,6 +70,7 @@ export function guardService(service: Service, limits: ConcurrencyBounds = callL
       ending = endingOf(error);
       throw error;
     } finally {
+      budget.release(bytes);
       // A call that an election made slow is no sign of a queue.
       const wasLeaderless = ending === "answered" && service.wasLeaderlessSince?.(sinceMs) === true;
       window.end(sinceMs, wasLeaderless ? "leaderless" : ending);
@@ -77,7 +86,7 @@ export function guardService(service: Service, limits: ConcurrencyBounds = callL
         ...service.live(),
         calls: { writes: roomOf(writes), reads: roomOf(reads) },
       }),
-      command: (...args) => within(writes, () => service.command(...args)),
+      command: (...args) => within(writes, () => service.command(...args), args[0].command.length),
       query: (consistency, query) =>
         consistency === "linearizable"
           ? within(reads, () => service.query(consistency, query))

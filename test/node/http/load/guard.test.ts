@@ -1,9 +1,10 @@
 import { expect, test } from "vitest";
+import { commandBytesMax } from "../../../../node/src/commands/limits.ts";
 import { term } from "../../../../node/src/consensus/state/ids.ts";
 import { guardService } from "../../../../node/src/http/load/guard.ts";
 import { CallError } from "../../../../node/src/runtime/calls/calls.ts";
 import type { CallFault } from "../../../../node/src/runtime/ports.ts";
-import type { Service } from "../../../../node/src/runtime/service.ts";
+import type { Placed, Service } from "../../../../node/src/runtime/service.ts";
 import { bytesOf } from "../../../../node/src/store/bytes.ts";
 
 /** Every wait is too long, and every call is an interval of its own. So each call that counts narrows the window. */
@@ -72,3 +73,21 @@ async function begunOf(
   await expect(service.query("linearizable", () => 0)).resolves.toBe(1);
   return begun;
 }
+
+test("writes in progress are limited by their bytes, and reads go on meanwhile", async () => {
+  const { promise, resolve } = Promise.withResolvers<Placed>();
+  const stalled: Partial<Service> = {
+    command: () => promise,
+    proof: () => Promise.reject("asked"),
+  };
+  const { service } = guardService(stalled as Service);
+  const large = { ...request, command: "x".repeat(commandBytesMax) };
+  const admitted = Array.from({ length: 64 }, () => service.command(large, true));
+  await expect(service.command(large, true)).rejects.toMatchObject({
+    fault: { code: "overloaded" },
+  });
+  await expect(service.proof(bytesOf("a"))).rejects.toBe("asked");
+  resolve({ index: 1, term: term(1), result: "" });
+  await Promise.all(admitted);
+  await expect(service.command(large, true)).resolves.toMatchObject({ index: 1 });
+});

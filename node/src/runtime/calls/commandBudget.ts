@@ -1,0 +1,27 @@
+/** Limits the bytes of commands in progress. A limit on their number alone would allow gigabytes. */
+import { commandBytesMax } from "../../commands/limits.ts";
+import { overloaded } from "./calls.ts";
+
+/** There is always room for 64 of the largest commands. */
+export const budgetBytes = 64 * commandBytesMax;
+
+export type CommandBudget = {
+  /** @throws CallError overloaded if the budget is used up; then nothing is taken */
+  take(bytes: number): void;
+  release(bytes: number): void;
+};
+
+export function createCommandBudget(): CommandBudget {
+  let usedBytes = 0;
+  return {
+    take(bytes) {
+      if (usedBytes >= budgetBytes) {
+        throw overloaded(`${budgetBytes / 2 ** 20} MiB of writes are in progress already`);
+      }
+      usedBytes += bytes;
+    },
+    release(bytes) {
+      usedBytes -= bytes;
+    },
+  };
+}
