@@ -11,7 +11,7 @@ import type { EtcdCommand } from "../../../node/src/commands/etcd/storeHandlers.
 import { readingHands, txn } from "../../../node/src/commands/etcd/txn.ts";
 import { decode, encode } from "../../../node/src/commands/etcd/wire.ts";
 import { encodeRequest } from "../../../node/src/commands/request.ts";
-import { eventsFor, historyOf } from "../../../node/src/http/etcd/watch.ts";
+import { eventsFor } from "../../../node/src/http/etcd/watchEvents.ts";
 import { bytesOf } from "../../../node/src/store/bytes.ts";
 import { firstRevision } from "../../../node/src/store/keyspace.ts";
 import { finish } from "../../../node/src/store/steps.ts";
@@ -258,7 +258,10 @@ function readThrough({ hosts, queue }: World, changes: Changes): void {
 
 function nextAt({ applied }: Process, seen: number): readonly Event[] {
   return applied.read((store, at) =>
-    (finish(eventsFor({ ...wholeStore, seen }, historyOf(store, at)))?.events ?? []).map(eventOf),
+    (
+      finish(eventsFor({ ...wholeStore, seen }, { data: store.data, revision: at.data }))?.events ??
+      []
+    ).map(eventOf),
   );
 }
 

@@ -58,7 +58,13 @@ export const fixes: readonly Fix[] = [
   {
     name: "a watch that is ahead of its member gets no progress report",
     protects: "a watch's progress never goes back",
-    edits: [{ file: "http/etcd/watch.ts", find: "seen === at.data", replace: "seen >= at.data" }],
+    edits: [
+      {
+        file: "http/etcd/watchProgress.ts",
+        find: "(watch) === at.data",
+        replace: "(watch) >= at.data",
+      },
+    ],
   },
   {
     name: "deletions count as history",

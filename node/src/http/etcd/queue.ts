@@ -2,18 +2,17 @@
  * Queues for what only one client may hold at a time. Each client has a key below the queue's name, named after its
  * lease, and the oldest key is first. etcd's own clients use the same keys, so all of them share one queue.
  */
-import { setImmediate as nextTurn } from "node:timers/promises";
 import { EtcdError, type EtcdErrorName } from "../../commands/etcd/errors.ts";
 import { create } from "../../commands/etcd/message.ts";
 import * as schema from "../../commands/etcd/schema.ts";
 import { clientWork } from "../../runtime/lib/clientWork.ts";
-import { type Bytes, bytesOf, type Interval, startingWith } from "../../store/bytes.ts";
+import { type Bytes, bytesOf, type Interval, only, startingWith } from "../../store/bytes.ts";
 import { type Keyspace, type Version, versionAt, visitInSteps } from "../../store/keyspace.ts";
 import type { Steps } from "../../store/steps.ts";
-import { type Moment, type Store, whileKept } from "../../store/store.ts";
-import { nodeSignalOf } from "./callSignal.ts";
+import { type Moment, whileKept } from "../../store/store.ts";
 import type { Call } from "./context.ts";
 import { grantLease, transact } from "./methods.ts";
+import { nextChange, type ReadKeys } from "./nextChange.ts";
 
 export type Place = {
   readonly queue: Interval;
@@ -97,18 +96,32 @@ function operation(op: Partial<schema.RequestOp>): schema.RequestOp {
   return create(schema.requestOp, op);
 }
 
-async function untilFirst(call: Call, { queue, key, since }: Place, lost: EtcdErrorName) {
-  let ahead: Version | null = null;
-  const isThere = (data: Keyspace, at: Moment, version: Pick<Version, "key" | "createRevision">) =>
-    versionAt(data, version.key, at.data)?.createRevision === version.createRevision;
-  await until(call, function* ({ data }, at) {
-    // This node may not have heard of the place yet.
-    if (at.data < since) return false;
-    if (!isThere(data, at, { key, createRevision: since })) throw new EtcdError(lost);
-    if (ahead === null || !isThere(data, at, ahead))
-      ahead = yield* lastBefore(data, queue, at, since);
-    return ahead === null;
-  });
+/** @throws EtcdError `lost`; deadline if the call ends first */
+async function untilFirst(call: Call, place: Place, lost: EtcdErrorName): Promise<void> {
+  while (!call.signal.aborted) {
+    const awaited = await call.service.store.read("local", (store, at) =>
+      clientWork.runSteps(whileKept(findAwaited(place, store.data, at, lost), { store, at })),
+    );
+    if (awaited === null) continue;
+    if (awaited.intervals.length === 0) return;
+    await nextChange(call, awaited);
+  }
+  throw new EtcdError("deadline");
+}
+
+/** @returns the keys that have to change before the place can be first; none if it is first */
+function* findAwaited(
+  { queue, key, since }: Place,
+  data: Keyspace,
+  at: Moment,
+  lost: EtcdErrorName,
+): Steps<ReadKeys> {
+  const revision = at.data;
+  // This node may not have heard of the place yet.
+  if (revision < since) return { intervals: [only(key)], revision };
+  if (versionAt(data, key, revision)?.createRevision !== since) throw new EtcdError(lost);
+  const ahead = yield* lastBefore(data, queue, at, since);
+  return { intervals: ahead === null ? [] : [only(key), only(ahead.key)], revision };
 }
 
 /** Waiting for a single predecessor means that each departure wakes few clients. */
@@ -125,44 +138,4 @@ function* lastBefore(
     return true;
   });
   return last;
-}
-
-/**
- * Looks at what is committed here, again after each change, until `look` returns true.
- *
- * @throws EtcdError deadline if the call ends first; and what `look` throws
- */
-function until(call: Call, look: (store: Store, at: Moment) => Steps<boolean>) {
-  const { service } = call;
-  const signal = nodeSignalOf(call.signal);
-  const { promise, resolve, reject } = Promise.withResolvers<void>();
-  let [isDue, isLooking] = [false, false];
-  async function lookWhileDue(): Promise<void> {
-    while (isDue && !signal.aborted) {
-      // Once for all changes in one turn of the event loop.
-      await nextTurn();
-      isDue = false;
-      const isFound = await service.store.read("local", (store, at) =>
-        clientWork.runSteps(whileKept(look(store, at), { store, at })),
-      );
-      if (isFound === true) return resolve();
-      isDue ||= isFound === null;
-    }
-    isLooking = false;
-  }
-  const again = (): void => {
-    isDue = true;
-    if (isLooking) return;
-    isLooking = true;
-    lookWhileDue().catch(reject);
-  };
-  const leave = (): void => reject(new EtcdError("deadline"));
-  const unsubscribe = service.store.subscribe(again);
-  signal.addEventListener("abort", leave);
-  if (signal.aborted) leave();
-  again();
-  return promise.finally(() => {
-    unsubscribe();
-    signal.removeEventListener("abort", leave);
-  });
 }

@@ -208,11 +208,11 @@ test("a stream that fails later ends with the error", async () => {
   const ask = await startStore([], {
     async read(_consistency, read) {
       reads += 1;
-      // The first read tells where the watch begins.
+      // The first read creates the watch, and the second would get its history.
       return reads === 1 ? replicated.read(read) : failing({ code: "leader.unknown" })();
     },
   });
-  const response = await ask("watch", { create_request: { key: "YQ==" } });
+  const response = await ask("watch", { create_request: { key: "YQ==", start_revision: 1 } });
   expect(response.status).toBe(200);
   const answers = (await response.text()).trim().split("\n");
   expect(answers.map((answer) => JSON.parse(answer))).toMatchObject([

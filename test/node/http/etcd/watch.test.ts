@@ -2,7 +2,8 @@ import { expect, onTestFinished, test } from "vitest";
 import { create } from "../../../../node/src/commands/etcd/message.ts";
 import { watchCreateRequest, watchRequest } from "../../../../node/src/commands/etcd/schema.ts";
 import { fromJson } from "../../../../node/src/http/etcd/json.ts";
-import { eventsFor, historyOf, watch } from "../../../../node/src/http/etcd/watch.ts";
+import { watch } from "../../../../node/src/http/etcd/watch.ts";
+import { eventsFor } from "../../../../node/src/http/etcd/watchEvents.ts";
 import { bytesOf, noBytes } from "../../../../node/src/store/bytes.ts";
 import { deleteKeys, put } from "../../../../node/src/store/keyspace.ts";
 import { finish } from "../../../../node/src/store/steps.ts";
@@ -69,7 +70,7 @@ function deletedAtOnce() {
   deleteKeys(store.data, { from: key(0), to: null }, 3);
   const options = create(watchCreateRequest, { key: key(0), range_end: bytesOf("\0") });
   const resumed = { options, intervals: [{ from: key(0), to: null }], seen: 2 };
-  return { store, steps: eventsFor(resumed, historyOf(store, momentOf(store))) };
+  return { store, steps: eventsFor(resumed, { data: store.data, revision: 3 }) };
 }
 
 test("the events of a large revision are collected in steps, and come together", () => {

@@ -36,7 +36,9 @@ const portions: Readonly<Record<string, Readonly<Record<string, number>>>> = {
   "commands/stateMachine.ts": { notedAtOnce: 8 },
   "commands/etcd/range.ts": { keysAtOnce: 16 },
   "commands/etcd/leases.ts": { revokedAtOnce: 2 },
-  "http/etcd/watch.ts": { changesAtOnce: 8, eventsMax: 20, progressMs: 2_000 },
+  "http/etcd/changeFeed.ts": { matchedMax: 4, matchedAtOnce: 8 },
+  "http/etcd/watchEvents.ts": { changesAtOnce: 8, eventsMax: 20 },
+  "http/etcd/watchProgress.ts": { progressMs: 2_000 },
 };
 
 /** @param removed a fix to take out of the code */

@@ -1,0 +1,57 @@
+/** Waits for a change of some keys, without being woken by changes of other keys. */
+import { EtcdError } from "../../commands/etcd/errors.ts";
+import { type Interval, isWithin } from "../../store/bytes.ts";
+import { changesAfter, isKept } from "../../store/keyspace.ts";
+import type { Moment, Store } from "../../store/store.ts";
+import { nodeSignalOf } from "./callSignal.ts";
+import { type ChangeReader, feedOf } from "./changeFeed.ts";
+import type { Call } from "./context.ts";
+
+/** Keys as they were read at `revision`. The intervals do not overlap. */
+export type ReadKeys = { readonly intervals: readonly Interval[]; readonly revision: number };
+
+/** About 0.2 ms of work. */
+const checkedMax = 2_000;
+
+/**
+ * Resolves once one of the keys has changed after they were read. It also resolves if that is no longer known, for
+ * example after a compaction.
+ *
+ * @throws by its promise: EtcdError deadline if the call ends first; CallError
+ */
+export async function nextChange(call: Call, keys: ReadKeys): Promise<void> {
+  const signal = nodeSignalOf(call.signal);
+  const feed = feedOf(call.service.store);
+  const { promise, resolve } = Promise.withResolvers<void>();
+  const wake = (): void => resolve();
+  const reader: ChangeReader = {
+    intervals: keys.intervals,
+    wake,
+    seen: keys.revision,
+    matched: null,
+  };
+  signal.addEventListener("abort", wake);
+  try {
+    await call.service.store.read("local", (store, at) => {
+      if (signal.aborted || mayHaveChanged(keys, store, at)) return wake();
+      feed.add(reader, store, at);
+      feed.advance(reader, at.data);
+    });
+    await promise;
+  } finally {
+    feed.remove(reader);
+    signal.removeEventListener("abort", wake);
+  }
+  if (signal.aborted) throw new EtcdError("deadline");
+}
+
+function mayHaveChanged({ intervals, revision }: ReadKeys, { data }: Store, at: Moment): boolean {
+  if (revision + 1 < at.compacted || !isKept(data, revision)) return true;
+  let checked = 0;
+  for (const { key, modRevision } of changesAfter(data, revision)) {
+    if (modRevision > at.data) break;
+    checked += 1;
+    if (checked > checkedMax || intervals.some((interval) => isWithin(key, interval))) return true;
+  }
+  return false;
+}

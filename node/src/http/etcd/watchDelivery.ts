@@ -1,0 +1,98 @@
+/** Sends a stream's due watches their events, in passes that give each watch one response. */
+import { errors } from "../../commands/etcd/errors.ts";
+import { create } from "../../commands/etcd/message.ts";
+import { watchResponse } from "../../commands/etcd/schema.ts";
+import { clientWork } from "../../runtime/lib/clientWork.ts";
+import type { Keyspace } from "../../store/keyspace.ts";
+import type { Steps } from "../../store/steps.ts";
+import type { Moment } from "../../store/store.ts";
+import { headerOf } from "./context.ts";
+import { fragmentsOf } from "./fragments.ts";
+import { changesAtOnce, eventsFor, type Found, isLong } from "./watchEvents.ts";
+import { reportProgress } from "./watchProgress.ts";
+import { cancel, isEnded, readFor, type Watch, type WatchStream } from "./watchStream.ts";
+
+/** What an event counts for in `sendBacklog` before it is encoded. Its key and value are the store's own. */
+const heldEventBytes = 32;
+/** Encoding this many bytes takes as long as reading a change. */
+const bytesPerChange = 200;
+/** Sending a response takes as long as reading this many changes. */
+const changesPerResponse = 10;
+
+export function markDue(stream: WatchStream, watch: Watch): void {
+  if (stream.watches.get(watch.id) !== watch) return;
+  stream.due.add(watch);
+  if (stream.isLagging) stream.feed.leave(watch);
+  planPass(stream);
+}
+
+export function planPass(stream: WatchStream): void {
+  stream.isDue = true;
+  if (stream.isPassing || stream.isLagging) return;
+  stream.isPassing = true;
+  // The pass begins in this turn of the event loop, once the caller has marked all its watches.
+  void Promise.resolve().then(() => clientWork.run(() => void runPass(stream)));
+}
+
+async function runPass(stream: WatchStream): Promise<void> {
+  stream.isDue = false;
+  await readFor(stream, ({ data }, at) => clientWork.runSteps(pass(stream, data, at)));
+  if (stream.owesProgress) await readFor(stream, (_store, at) => reportProgress(stream, at));
+  // Collected changes would stay in memory after their compaction, for as long as the client lags.
+  if (stream.isLagging) for (const watch of stream.due) stream.feed.leave(watch);
+  const isDue = stream.isDue || stream.due.size > 0;
+  if (isDue && !stream.isLagging && !isEnded(stream))
+    void clientWork.runLater(() => runPass(stream));
+  else stream.isPassing = false;
+}
+
+/** Between two steps the client may create and cancel watches, and more may be committed. */
+function* pass(stream: WatchStream, data: Keyspace, at: Moment): Steps<void> {
+  const { due, feed } = stream;
+  let work = 0;
+  for (const watch of [...due]) {
+    if (stream.isLagging || isEnded(stream)) return;
+    if (!due.has(watch)) continue;
+    work += yield* deliver(stream, watch, data, at);
+    if (due.delete(watch) && !feed.isIdle(watch)) due.add(watch);
+    if (work < changesAtOnce) continue;
+    work = 0;
+    yield;
+  }
+}
+
+/** Sends a watch its next events up to `at`. @returns the work done, counted in changes */
+function* deliver(stream: WatchStream, watch: Watch, data: Keyspace, at: Moment): Steps<number> {
+  const { feed } = stream;
+  const { options, intervals, matched } = watch;
+  const seen = feed.seenBy(watch);
+  const revision = matched === null ? at.data : Math.min(at.data, feed.revision);
+  if (seen >= revision) {
+    feed.advance(watch, seen);
+    return 1;
+  }
+  if (seen + 1 < at.compacted) {
+    cancel(stream, watch, at, errors.compacted[0], at.compacted);
+    return changesPerResponse;
+  }
+  const found = yield* eventsFor({ options, intervals, seen }, { data, revision, matched });
+  if (found === null) return 1;
+  sendEvents(stream, watch, found, at);
+  feed.advance(watch, found.upTo);
+  return changesPerResponse + found.looked + found.bytes / bytesPerChange;
+}
+
+function sendEvents(stream: WatchStream, watch: Watch, found: Found, at: Moment): void {
+  const { answers, call, watches } = stream;
+  const { events } = found;
+  if (events.length === 0 || watches.get(watch.id) !== watch || isEnded(stream)) return;
+  watch.sentMs = performance.now();
+  for (const fragment of watch.options.fragment ? fragmentsOf(events) : [{ events }]) {
+    const header = headerOf(call, at.data);
+    const response = create(watchResponse, { header, watch_id: watch.id, ...fragment });
+    if (isLong(found) && answers.sendLong !== undefined) {
+      stream.isLagging = true;
+      answers.sendLong(response, fragment.events.length * heldEventBytes);
+    } else stream.isLagging = !answers.send(response);
+  }
+}

@@ -1,0 +1,98 @@
+/** Builds a watch's next events from the store's changes. */
+import { create } from "../../commands/etcd/message.ts";
+import { keyValueOf } from "../../commands/etcd/range.ts";
+import { type Event, event, type WatchCreateRequest } from "../../commands/etcd/schema.ts";
+import { type Bytes, type Interval, isWithin } from "../../store/bytes.ts";
+import {
+  changesAfter,
+  isKept,
+  type Keyspace,
+  type Version,
+  versionAt,
+} from "../../store/keyspace.ts";
+import type { Steps } from "../../store/steps.ts";
+import { sizeOf } from "./fragments.ts";
+
+/** Most events in one response; the rest follows in the next. A revision is never split. */
+const eventsMax = 1_000;
+const eventBytesMax = 1_048_576;
+/** Changes that one watch reads before the next one has its turn. */
+const changesMax = 10_000;
+/** About 0.2 ms of work. */
+export const changesAtOnce = 500;
+
+/** The events that a watch wants, and how far it has got. */
+export type Cursor = {
+  readonly options: WatchCreateRequest;
+  readonly intervals: readonly Interval[];
+  /** Every change up to this revision was sent, or is not for this watch. */
+  readonly seen: number;
+};
+
+/** The changes up to `revision`, which may be compacted while they are read. */
+export type History = {
+  readonly data: Keyspace;
+  readonly revision: number;
+  /** The watch's own changes after `seen`, if they are known. Otherwise all changes are read. */
+  readonly matched?: readonly Version[] | null;
+};
+
+/** The next events of a watch. */
+export type Found = {
+  readonly events: readonly Event[];
+  /** The size of their keys and values. */
+  readonly bytes: number;
+  /** The revision up to which they are complete. */
+  readonly upTo: number;
+  /** The number of changes that were read. */
+  readonly looked: number;
+};
+
+/** @returns null if changes after `seen` were compacted meanwhile */
+export function* eventsFor(
+  { options, intervals, seen }: Cursor,
+  { data, revision, matched }: History,
+): Steps<Found | null> {
+  if (!isKept(data, seen)) return null;
+  const events: Event[] = [];
+  let looked = 0;
+  let bytes = 0;
+  let upTo = seen;
+  for (const version of matched ?? changesAfter(data, seen)) {
+    if (version.modRevision > revision) break;
+    looked += 1;
+    const isFull = events.length >= eventsMax || bytes > eventBytesMax || looked > changesMax;
+    if (isFull && version.modRevision > upTo) return { events, bytes, upTo, looked };
+    if (looked % changesAtOnce === 0) {
+      yield;
+      if (!isKept(data, seen)) return null;
+    }
+    upTo = version.modRevision;
+    const filter = version.version === 0 ? "NODELETE" : "NOPUT";
+    if (!isAmong(version.key, intervals) || options.filters.includes(filter)) continue;
+    const previous = options.prev_kv ? versionAt(data, version.key, upTo - 1) : null;
+    const found = eventOf(version, previous);
+    bytes += sizeOf(found);
+    events.push(found);
+  }
+  return { events, bytes, upTo: Math.max(upTo, revision), looked };
+}
+
+/** This is the only place where a watch reads values. */
+function eventOf(version: Version, previous: Version | null): Event {
+  return create(event, {
+    type: version.version === 0 ? "DELETE" : "PUT",
+    kv: keyValueOf(version),
+    prev_kv: previous === null ? null : keyValueOf(previous),
+  });
+}
+
+/** Whether one large revision has made the events too many to encode at once. */
+export function isLong({ events, bytes }: Found): boolean {
+  return events.length > eventsMax || bytes > 2 * eventBytesMax;
+}
+
+function isAmong(key: Bytes, intervals: readonly Interval[]): boolean {
+  for (const interval of intervals) if (isWithin(key, interval)) return true;
+  return false;
+}

@@ -1,0 +1,36 @@
+/** Reports to a client that its watches have no events up to the current revision. */
+import type { Moment } from "../../store/store.ts";
+import { send, type Watch, type WatchStream } from "./watchStream.ts";
+
+/** A watch with `progress_notify` gets a notification after this long without events. */
+export const progressMs = 600_000;
+
+/** Responds to a progress request once all watches are in step with this member. `at` must be the current moment. */
+export function reportProgress(stream: WatchStream, at: Moment): void {
+  if (!stream.owesProgress || stream.isLagging) return;
+  if (![...stream.watches.values()].every((watch) => isInStep(stream, watch, at))) {
+    stream.feed.afterNextScan(stream.wake);
+    return;
+  }
+  stream.owesProgress = false;
+  send(stream, at.data, { watch_id: -1 });
+}
+
+export function notifyOfProgress(stream: WatchStream, at: Moment): void {
+  const nowMs = performance.now();
+  for (const watch of stream.watches.values()) {
+    const isDue = watch.options.progress_notify && nowMs - watch.sentMs > progressMs;
+    if (!isDue || stream.isLagging || !isInStep(stream, watch, at)) continue;
+    watch.sentMs = nowMs;
+    send(stream, at.data, { watch_id: watch.id });
+  }
+}
+
+/**
+ * Whether a report of progress at `at` is true for this watch. Clients resume from the reported revision: a higher
+ * one than they have seen would lose events, and a lower one would repeat them. A watch is ahead if it was resumed at
+ * a member that lags.
+ */
+function isInStep({ feed }: WatchStream, watch: Watch, at: Moment): boolean {
+  return feed.seenBy(watch) === at.data;
+}

@@ -1,0 +1,47 @@
+/**
+ * The rights of a watch stream's caller. They are kept with the records that they came from, so a few lookups show
+ * whether they still hold, however many watches the stream has and whatever else is written.
+ */
+import { EtcdError } from "../../commands/etcd/errors.ts";
+import { intervalOf } from "../../commands/etcd/range.ts";
+import { type Lookup, type Rights, rightsOf } from "../../commands/etcd/rights.ts";
+import type { WatchCreateRequest } from "../../commands/etcd/schema.ts";
+import type { Bytes } from "../../store/bytes.ts";
+import type { Call } from "./context.ts";
+import { isStanding } from "./tokens.ts";
+
+export type WatchRights = {
+  readonly rights: Rights;
+  readonly records: ReadonlyMap<Bytes, Bytes | null>;
+};
+
+/** @throws EtcdError tokenEnded */
+export function readRights({ caller, token }: Call, lookup: Lookup): WatchRights {
+  const records = new Map<Bytes, Bytes | null>();
+  const recording: Lookup = (key) => {
+    const value = lookup(key);
+    records.set(key, value);
+    return value;
+  };
+  if (!isStanding(recording, token)) throw new EtcdError("tokenEnded");
+  return { rights: rightsOf(recording, caller), records };
+}
+
+export function areCurrent({ records }: WatchRights, lookup: Lookup): boolean {
+  for (const [key, value] of records) if (lookup(key) !== value) return false;
+  return true;
+}
+
+/** @returns null if the watch is allowed */
+export function whyForbidden(
+  { rights }: WatchRights,
+  { key, range_end }: WatchCreateRequest,
+): string | null {
+  try {
+    rights.requireRead(intervalOf(key, range_end));
+    return null;
+  } catch (error) {
+    if (error instanceof EtcdError) return error.message;
+    throw error;
+  }
+}

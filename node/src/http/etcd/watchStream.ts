@@ -1,0 +1,107 @@
+/** The state of one client's watch stream, and the operations that its requests and its delivery share. */
+import { create } from "../../commands/etcd/message.ts";
+import {
+  type WatchCreateRequest,
+  type WatchResponse,
+  watchResponse,
+} from "../../commands/etcd/schema.ts";
+import type { Moment, Store } from "../../store/store.ts";
+import type { ChangeFeed, ChangeReader } from "./changeFeed.ts";
+import { type Call, headerOf } from "./context.ts";
+import type { Answers } from "./streams.ts";
+import { areCurrent, readRights, type WatchRights, whyForbidden } from "./watchRights.ts";
+
+export type Watch = ChangeReader & {
+  readonly id: number;
+  readonly options: WatchCreateRequest;
+  /** When it last got events or a progress notification. */
+  sentMs: number;
+};
+
+export type WatchStream = {
+  readonly call: Call;
+  readonly answers: Answers<WatchResponse>;
+  readonly feed: ChangeFeed;
+  readonly watches: Map<number, Watch>;
+  /** The watches that may have events to send, in the order of their turns. */
+  readonly due: Set<Watch>;
+  /** Plans a pass through the due watches. */
+  readonly wake: () => void;
+  lastId: number;
+  /** The client has not taken what it was sent. */
+  isLagging: boolean;
+  /** Another pass is needed. */
+  isDue: boolean;
+  /** A pass is planned or under way. */
+  isPassing: boolean;
+  isOver: boolean;
+  /** The client has asked for a progress report. */
+  owesProgress: boolean;
+  /** All watches are allowed under these rights; null until the first read. */
+  rights: WatchRights | null;
+};
+
+/**
+ * Reads the committed state for a stream. It first cancels the watches that are no longer allowed, so nothing is sent
+ * under outdated rights. An error ends the stream.
+ */
+export async function readFor(
+  stream: WatchStream,
+  read: (store: Store, at: Moment, rights: WatchRights) => unknown,
+): Promise<void> {
+  if (isEnded(stream)) return;
+  try {
+    await stream.call.service.store.read("local", (store, at, lookup) => {
+      if (isEnded(stream)) return;
+      if (stream.rights === null || !areCurrent(stream.rights, lookup)) {
+        stream.rights = readRights(stream.call, lookup);
+        cancelForbidden(stream, stream.rights, at);
+      }
+      return read(store, at, stream.rights);
+    });
+  } catch (error) {
+    stream.isOver = true;
+    stream.answers.end(error);
+  }
+}
+
+function cancelForbidden(stream: WatchStream, rights: WatchRights, at: Moment): void {
+  for (const watch of stream.watches.values()) {
+    const reason = whyForbidden(rights, watch.options);
+    if (reason !== null) cancel(stream, watch, at, reason);
+  }
+}
+
+export function isEnded({ call, isOver }: WatchStream): boolean {
+  return isOver || call.signal.aborted;
+}
+
+/** @param response without its header */
+export function send(
+  stream: WatchStream,
+  revision: number,
+  response: Partial<WatchResponse>,
+): void {
+  const header = headerOf(stream.call, revision);
+  const wasLagging = stream.isLagging;
+  stream.isLagging = !stream.answers.send(create(watchResponse, { ...response, header }));
+  if (wasLagging && !stream.isLagging) stream.wake();
+}
+
+export function cancel(
+  stream: WatchStream,
+  watch: Watch,
+  at: Moment,
+  reason = "",
+  compacted = 0,
+): void {
+  stream.watches.delete(watch.id);
+  stream.due.delete(watch);
+  stream.feed.remove(watch);
+  send(stream, at.data, {
+    watch_id: watch.id,
+    canceled: true,
+    cancel_reason: reason,
+    compact_revision: compacted,
+  });
+}

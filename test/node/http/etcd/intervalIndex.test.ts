@@ -1,0 +1,49 @@
+import fc from "fast-check";
+import { expect, test } from "vitest";
+import {
+  addItem,
+  emptyIndex,
+  itemsAt,
+  removeItem,
+} from "../../../../node/src/http/etcd/intervalIndex.ts";
+import { bytesOf, type Interval, isWithin, only } from "../../../../node/src/store/bytes.ts";
+
+const keys = ["", "a", "a\0", "ab", "b", "c", "d", "e", "\xff"].map(bytesOf);
+const key = fc.constantFrom(...keys);
+const interval = fc.oneof(key.map(only), fc.record({ from: key, to: fc.option(key) }));
+
+test("the index finds exactly the items whose interval contains a key, as items come and go", () => {
+  const intervals = fc.array(interval, { minLength: 30, maxLength: 30 });
+  const toggles = fc.array(fc.nat(29), { minLength: 60, maxLength: 120 });
+  fc.assert(
+    fc.property(intervals, toggles, (all, toggled) => {
+      const index = emptyIndex<number>();
+      const filed = new Map<number, Interval>();
+      for (const item of toggled) {
+        const own = all[item] ?? only(bytesOf(""));
+        if (filed.delete(item)) removeItem(index, own, item);
+        else {
+          addItem(index, own, item);
+          filed.set(item, own);
+        }
+        const expected = keys.map((each) =>
+          [...filed].flatMap(([one, within]) => (isWithin(each, within) ? [one] : [])).sort(),
+        );
+        expect(keys.map((each) => itemsAt(index, each).sort())).toEqual(expected);
+      }
+      for (const [item, own] of filed) removeItem(index, own, item);
+      expect(index).toEqual(emptyIndex());
+    }),
+    { seed: 1, numRuns: 30 },
+  );
+});
+
+test("intervals that are added in order keep the tree shallow", () => {
+  const index = emptyIndex<number>();
+  for (let item = 10_000; item < 12_000; item += 1) {
+    addItem(index, { from: bytesOf(`${item}/`), to: bytesOf(`${item}0`) }, item);
+  }
+  const depthOf = (node: typeof index.root): number =>
+    node === null ? 0 : 1 + Math.max(depthOf(node.left), depthOf(node.right));
+  expect(depthOf(index.root)).toBeLessThan(100);
+});
