@@ -47,7 +47,7 @@ function* callsOf(
     yield { ...json, protocol: "http", shape, body: () => fitting(written, jsonBytesMax) };
   }
   if (jsonPath === undefined) return;
-  const names = schema.fields.map(([name]) => name);
+  const names = schema.fields.map(({ name }) => name);
   for (const { shape, make } of hostileTexts(names, jsonBytesMax)) {
     yield { ...json, protocol: "http", shape, body: () => Buffer.from(make()) };
   }

@@ -101,10 +101,10 @@ function pathTo(
   seen = new Set<Message<unknown>>(),
 ): readonly Step[] | null {
   seen.add(from);
-  for (const [name, field] of from.fields) {
+  for (const field of from.fields) {
     if (typeof field.type !== "function") continue;
     const inner = field.type();
-    const step: Step = [from, name, field];
+    const step: Step = [from, field.name, field];
     if (inner === to) return [step];
     const rest = seen.has(inner) ? null : pathTo(inner, to, seen);
     if (rest !== null) return [step, ...rest];
@@ -114,13 +114,13 @@ function pathTo(
 
 /** Whether each of the fields excludes the others. */
 function isChoice({ fields }: Message<unknown>): boolean {
-  return fields.length > 1 && fields.every(([, field]) => field.optional);
+  return fields.length > 1 && fields.every((field) => field.optional);
 }
 
-const choiceOf = ({ fields }: Message<unknown>): string => fields.map(([name]) => name).join("|");
+const choiceOf = ({ fields }: Message<unknown>): string => fields.map(({ name }) => name).join("|");
 
 const hasList = ({ fields }: Message<unknown>): boolean =>
-  fields.some(([, field]) => field.repeated);
+  fields.some((field) => field.repeated);
 
 /** @returns the number of alternatives for each choice, by the choice's name */
 function choicesIn(
@@ -131,7 +131,7 @@ function choicesIn(
   if (seen.has(schema)) return found;
   seen.add(schema);
   if (isChoice(schema)) found.set(choiceOf(schema), schema.fields.length);
-  for (const [name, { type }] of schema.fields) {
+  for (const { name, type } of schema.fields) {
     if (Array.isArray(type)) found.set(name, type.length);
     if (typeof type === "function") {
       for (const [inner, count] of choicesIn(type(), seen)) found.set(inner, count);
@@ -149,7 +149,8 @@ function fill(
   const value: Record<string, unknown> = { ...empty };
   const within = [...above, schema];
   const picked = isChoice(schema) ? how.pick(choiceOf(schema)) : null;
-  for (const [at, [name, field]] of fields.entries()) {
+  for (const [at, field] of fields.entries()) {
+    const { name } = field;
     if (picked !== null && at !== picked) continue;
     const each = fieldValue(field, name, how, within);
     if (each === undefined) continue;

@@ -35,9 +35,7 @@ function oneOf(type: Field["type"], depth: number): fc.Arbitrary<unknown> {
 
 /** Any message of this kind, mostly with few keys and small numbers. */
 export function messageOf({ fields }: Message<unknown>, depth = 0): fc.Arbitrary<unknown> {
-  return fc.record(
-    Object.fromEntries(fields.map(([name, field]) => [name, fieldOf(field, depth)])),
-  );
+  return fc.record(Object.fromEntries(fields.map((field) => [field.name, fieldOf(field, depth)])));
 }
 
 /** The message in gRPC's format: after a flag and its length. */

@@ -21,9 +21,12 @@ export type Field = {
   readonly initial: unknown;
 };
 
+export type NamedField = Field & { readonly name: string };
+
 /** A message type: its fields in the order of their numbers. */
 export type Message<Value> = {
-  readonly fields: readonly (readonly [name: string, field: Field])[];
+  readonly fields: readonly NamedField[];
+  readonly byNumber: readonly (NamedField | undefined)[];
   /** A message in which no field was sent. */
   readonly empty: Readonly<Record<string, unknown>>;
   /** Never set: it only carries the type. */
@@ -40,7 +43,10 @@ type Values<Of extends Fields> = { readonly [Name in keyof Of]: ValueOf<Of[Name]
 export function message<Of extends Fields>(fields: Of): Message<Values<Of>> {
   const sorted = Object.entries(fields).sort(([, a], [, b]) => a.number - b.number);
   const empty = Object.fromEntries(sorted.map(([name, { initial }]) => [name, initial]));
-  return { fields: sorted, empty };
+  const named = sorted.map(([name, each]) => ({ ...each, name }));
+  const byNumber: NamedField[] = [];
+  for (const each of named) byNumber[each.number] = each;
+  return { fields: named, byNumber, empty };
 }
 
 type ScalarValues = {

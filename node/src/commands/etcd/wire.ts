@@ -55,12 +55,13 @@ export function* encodeParts(
   value: unknown,
 ): Generator<Uint8Array, void> {
   let to = writer();
-  for (const [name, field] of schema.fields) {
+  for (const field of schema.fields) {
+    const held = (value as Readonly<Record<string, unknown>>)[field.name];
     if (!field.repeated) {
-      writeMessage(to, { ...schema, fields: [[name, field]] }, value);
+      writeUnlessDefault(to, field, held);
       continue;
     }
-    for (const each of (value as Readonly<Record<string, readonly unknown[]>>)[name] ?? []) {
+    for (const each of (held ?? []) as readonly unknown[]) {
       writeField(to, field, each);
       if (to.length < partBytes) continue;
       yield writtenSoFar(to);
@@ -75,16 +76,16 @@ const partBytes = 32_768;
 const bytesAtOnce = 16_384;
 
 function* writeSteps(to: Writer, schema: Message<unknown>, value: unknown): Steps<void> {
-  for (const [name, field] of schema.fields) {
-    const held = (value as Readonly<Record<string, unknown>>)[name];
+  for (const field of schema.fields) {
+    const held = (value as Readonly<Record<string, unknown>>)[field.name];
     const { type } = field;
     const inner = typeof type === "function" ? type() : null;
-    const values = field.repeated ? (held as readonly unknown[]) : [held];
     if ((inner === null && !field.repeated) || held === null) {
-      writeMessage(to, { ...schema, fields: [[name, field]] }, value);
+      writeUnlessDefault(to, field, held);
       continue;
     }
-    const isSmall = inner?.fields.every(([, each]) => typeof each.type !== "function");
+    const values = field.repeated ? (held as readonly unknown[]) : [held];
+    const isSmall = inner?.fields.every((each) => typeof each.type !== "function");
     for (const each of values) {
       const begin = to.length;
       if (inner === null || isSmall) writeField(to, field, each);
@@ -100,13 +101,15 @@ function* writeSteps(to: Writer, schema: Message<unknown>, value: unknown): Step
 }
 
 function writeMessage(to: Writer, { fields }: Message<unknown>, value: unknown): void {
-  for (const [name, field] of fields) {
-    const held = (value as Readonly<Record<string, unknown>>)[name];
+  for (const field of fields) {
+    const held = (value as Readonly<Record<string, unknown>>)[field.name];
     if (field.repeated) for (const each of held as readonly unknown[]) writeField(to, field, each);
-    else if (held !== null && (field.optional || held !== field.initial)) {
-      writeField(to, field, held);
-    }
+    else writeUnlessDefault(to, field, held);
   }
+}
+
+function writeUnlessDefault(to: Writer, field: Field, held: unknown): void {
+  if (held !== null && (field.optional || held !== field.initial)) writeField(to, field, held);
 }
 
 function writeTag(to: Writer, { number, type }: Field): void {
@@ -204,17 +207,17 @@ type Span = {
   readonly depth: number;
 };
 
-function readMessage(from: Span, { fields, empty }: Message<unknown>): unknown {
+function readMessage(from: Span, { byNumber, empty }: Message<unknown>): unknown {
   const value: Record<string, unknown> = { ...empty };
   while (from.at < from.end) {
     const tag = readVarint(from);
     const wireType = tag % 8;
-    const known = fields.find(([, { number }]) => number === Math.floor(tag / 8));
-    if (known === undefined) {
+    const field = byNumber[Math.floor(tag / 8)];
+    if (field === undefined) {
       skip(from, wireType);
       continue;
     }
-    const [name, field] = known;
+    const { name } = field;
     if (!field.repeated) {
       value[name] = readField(from, field, wireType);
       continue;

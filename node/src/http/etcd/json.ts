@@ -17,7 +17,8 @@ import { JsonError, parseSteps } from "../message/parse.ts";
 
 export function toJson<Value>({ fields }: Message<Value>, value: Value): object {
   const json: Record<string, unknown> = {};
-  for (const [name, field] of fields) {
+  for (const field of fields) {
+    const { name } = field;
     const held = (value as Readonly<Record<string, unknown>>)[name];
     if (!isTold(field, held)) continue;
     json[name] = field.repeated
@@ -35,12 +36,13 @@ function isTold(field: Field, held: unknown): boolean {
 /** The text of `toJson` in pieces. No piece has more than one innermost message. */
 export function* jsonPieces(schema: Message<unknown>, value: unknown): Generator<string, void> {
   const { fields } = schema;
-  if (fields.every(([, { type }]) => typeof type !== "function")) {
+  if (fields.every(({ type }) => typeof type !== "function")) {
     yield JSON.stringify(toJson(schema, value));
     return;
   }
   let before = "{";
-  for (const [name, field] of fields) {
+  for (const field of fields) {
+    const { name } = field;
     const held = (value as Readonly<Record<string, unknown>>)[name];
     if (!isTold(field, held)) continue;
     yield `${before}${JSON.stringify(name)}:`;
@@ -89,7 +91,8 @@ function messageFrom({ fields }: Message<unknown>, json: unknown, { name: where,
   }
   const given = json as Readonly<Record<string, unknown>>;
   const value: Record<string, unknown> = {};
-  for (const [name, field] of fields) {
+  for (const field of fields) {
+    const { name } = field;
     const held = Object.hasOwn(given, name) ? given[name] : given[camelCase(name)];
     if (held === undefined || held === null) value[name] = field.initial;
     else if (!field.repeated) value[name] = fieldFrom(field, held, { name, depth });
