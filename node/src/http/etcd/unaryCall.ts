@@ -58,7 +58,8 @@ export class UnaryCall implements Listener, Reader, Taker {
     this.line = { stream, count: options.count };
     this.method = method;
     this.countEnd = countCall(options, path);
-    this.timer = waitMs === null ? undefined : setTimeout(onDeadline, waitMs, this);
+    // Node keeps its list of such timers between calls only if they are unreferenced.
+    this.timer = waitMs === null ? undefined : setTimeout(onDeadline, waitMs, this).unref();
     const { onClose } = stream;
     stream.onClose = () => {
       onClose(stream);
@@ -174,7 +175,10 @@ async function run(
   const given = message.length > viewMax ? message.slice() : message;
   const parsed =
     given === message ? decode(request, given) : clientWork.run(() => decode(request, given));
-  const answer = await method.run(call, parsed instanceof Promise ? await parsed : parsed);
+  const decoded = parsed instanceof Promise ? await parsed : parsed;
+  const relayed = method.relayDecoded?.(call, decoded, given) ?? null;
+  if (relayed !== null) return await relayed;
+  const answer = await method.run(call, decoded);
   if (method.isLong?.(answer) === true) return { answer };
   return clientWork.runSteps(encodeSteps(response, answer));
 }
