@@ -19,6 +19,8 @@ export type CallQueue = (calls: readonly WaitingCall[]) => void;
 const callsPerTurn = 256;
 /** Most calls from one piece that begin at once. Clients with more open calls rarely send them in one piece. */
 const atOnceMax = 8;
+/** The share of a turn's calls that earlier turns may have used up. */
+const carriedShareMax = 1 / 8;
 
 export function createCallQueue(perTurn: number = callsPerTurn): CallQueue {
   const waiting = createRoundRobin<Wire, WaitingCall>();
@@ -37,8 +39,6 @@ export function createCallQueue(perTurn: number = callsPerTurn): CallQueue {
   }
 
   return (calls) => {
-    if (!isDue) setImmediate(turn);
-    isDue = true;
     const isFree = waiting.size() === 0 && calls.length <= Math.min(atOnceMax, left);
     for (const call of calls) {
       if (isFree) {
@@ -46,6 +46,10 @@ export function createCallQueue(perTurn: number = callsPerTurn): CallQueue {
         call.begin();
       } else waiting.add(call.stream.wire.address, call.stream.wire, call);
     }
+    // A few calls count towards later turns too, so that a single call needs no callback.
+    if (isDue || (isFree && left > perTurn * (1 - carriedShareMax))) return;
+    isDue = true;
+    setImmediate(turn);
   };
 }
 

@@ -9,7 +9,8 @@ export type Header = readonly [name: string, value: string];
 export type Headers = readonly Header[];
 
 export function headerOf(headers: Headers, name: string): string | undefined {
-  return headers.find(([each]) => each === name)?.[1];
+  for (const header of headers) if (header[0] === name) return header[1];
+  return undefined;
 }
 
 /** The dynamic table of this connection. Its size never exceeds `sizeMax`. */
@@ -74,7 +75,7 @@ function entryAt({ entries }: Table, index: number): Header {
   return entry;
 }
 
-const sizeOf = ([name, value]: Header) => name.length + value.length + overheadBytes;
+const sizeOf = (header: Header) => header[0].length + header[1].length + overheadBytes;
 
 function add(table: Table, header: Header): void {
   const size = sizeOf(header);
@@ -101,7 +102,7 @@ function evict(table: Table, sizeMax: number): void {
 
 /** Reads an integer: from the low bits of the first byte, then from seven bits of each further byte (§5.1). */
 function readInteger(block: Block, bits: number): number {
-  const most = 2 ** bits - 1;
+  const most = (1 << bits) - 1;
   let value = readByte(block) & most;
   if (value < most) return value;
   for (let scale = 1; scale <= 2 ** 21; scale *= 128) {

@@ -74,3 +74,18 @@ test("calls that were taken back never begin, and cost nobody a turn", async () 
   await turn();
   expect(begun).toEqual(["call 51", "call 100", "later"]);
 });
+
+test("single calls in many turns all begin at once, and few of them cost a callback", async () => {
+  const { begun, send } = open();
+  let callbacks = 0;
+  const countImmediates = () =>
+    process.getActiveResourcesInfo().filter((kind) => kind === "Immediate").length;
+  for (const name of numbered("call", 300)) {
+    const before = countImmediates();
+    send(wireFrom("a"), [name]);
+    callbacks += countImmediates() - before;
+    expect(begun.at(-1)).toBe(name);
+    await turn();
+  }
+  expect(callbacks).toBe(9);
+});
