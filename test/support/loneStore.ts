@@ -66,7 +66,7 @@ export function loneStore(
       listeners.add(listener);
       return () => listeners.delete(listener);
     },
-    size: () => sizeOf(machine.store(), quotaBytes),
-    copy: async () => ({ state: finish(machine.copy()), revision: machine.committed().data }),
+    size: () => sizeOf(machine.store(), { quotaBytes: quotaBytes }),
+    copy: async () => ({ listing: finish(machine.listCopy()), release: () => undefined }),
   };
 }

@@ -70,6 +70,10 @@ export function memoryDisk(
             if (syncing === "at-once") sync();
           });
         },
+        openStoreFiles() {
+          throw new Error("a journal in memory has no files");
+        },
+        releaseRecovered: () => undefined,
         health: () => ({ ok: true }),
         async close() {
           isClosed = true;

@@ -8,6 +8,7 @@ import { reasonOf } from "../errors.ts";
 import { bytesIn } from "../store/codec.ts";
 import type { Sha256 } from "../store/stateTree.ts";
 import type { Steps } from "../store/steps.ts";
+import { ValueUnavailableError } from "../store/storedValues.ts";
 import { EtcdError, isDenial } from "./etcd/errors.ts";
 import { everything } from "./etcd/rights.ts";
 import { MalformedError } from "./etcd/wire.ts";
@@ -102,6 +103,9 @@ function faultOf(error: unknown, { service }: Request): CommandFault {
     if (error instanceof EtcdError || error instanceof MalformedError) {
       const code = isDenial(error) ? "command.denied" : "command.refused";
       return { code, reason: error.message };
+    }
+    if (error instanceof ValueUnavailableError) {
+      return { code: "command.failed", reason: `etcdserver: ${error.message}` };
     }
   } catch {
     // Reading the thrown value can itself throw.

@@ -4,6 +4,7 @@
  * reported that they support it.
  *
  * 1: an entry contains its writes. 2: it also names its author, and idempotency keys belong to each caller.
+ * 3: snapshots are manifests of files, and values in files no longer count as memory.
  */
 import { ClusterError } from "../errors.ts";
 import { bytesOf } from "../store/bytes.ts";
@@ -14,7 +15,7 @@ import { encodeRequest } from "./request.ts";
 import type { Transaction } from "./transaction.ts";
 
 /** The newest version that this program supports. */
-export const newestVersion = 2;
+export const newestVersion = 3;
 /** From this version on, entries name their author. */
 export const withAuthors = 2;
 /** From this version on, two callers may use the same idempotency key. */
@@ -24,6 +25,8 @@ export const withOwnKeys = 2;
  * a while, and nothing distinguishes the two.
  */
 export const withStateHash = 2;
+/** From this version on, every member can read a snapshot that is a manifest. */
+export const withManifests = 3;
 
 export const versionKey = bytesOf("clusterVersion");
 

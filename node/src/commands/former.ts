@@ -126,7 +126,7 @@ function layingTransaction(store: Store, place: Place, note: Note): Transaction 
       visit(space, interval, (version) => deleted.push(version) > 0);
       for (const version of deleted) {
         unlay(store[space], version.key);
-        note(space, { ...version, value: null });
+        note(space, { ...version, value: null, version: 0 });
       }
     },
     deleteInSteps: notInFormerLogs,

@@ -6,9 +6,10 @@ import type { Term } from "../consensus/state/ids.ts";
 import { type Bytes, type Interval, intersectionOf, isWithin, noBytes } from "../store/bytes.ts";
 import { type Version, versionAt, visitInSteps, visitKeys } from "../store/keyspace.ts";
 import { countWithin } from "../store/sortedRuns.ts";
+import type { Sha256 } from "../store/stateTree.ts";
 import type { Steps } from "../store/steps.ts";
-import { applyWrite, bytesOf, momentOf, partsOf, returnTo, type Store } from "../store/store.ts";
-import { roomOf, type SpaceName, type Write } from "../store/writes.ts";
+import { applyWrite, momentOf, partsOf, returnTo, type Store } from "../store/store.ts";
+import { roomOf, type SpaceName, valueHashOf, type Write } from "../store/writes.ts";
 import { EtcdError } from "./etcd/errors.ts";
 import {
   type Lookup,
@@ -19,6 +20,7 @@ import {
   withOutside,
 } from "./etcd/rights.ts";
 import { entryBytesMax } from "./limits.ts";
+import { isFull, type Quota } from "./quota.ts";
 
 /** The command's place in the log. */
 export type Place = {
@@ -101,8 +103,9 @@ export type TransactionOptions = {
   readonly formerTerm: Term | null;
   readonly caller: string | null;
   readonly outside: Outside;
-  /** Maximum memory for the store in bytes. Beyond it no client's key can be written. */
-  readonly quotaBytes: number;
+  /** Beyond it no client's key can be written. */
+  readonly quota: Quota;
+  readonly sha256: Sha256;
   /** The clients' keys that this command may not change, whoever the caller is. */
   readonly guarded: readonly Interval[];
 };
@@ -117,7 +120,8 @@ export function beginTransaction(
     formerTerm,
     caller,
     outside,
-    quotaBytes,
+    quota,
+    sha256,
     guarded,
   }: TransactionOptions,
 ): Transaction {
@@ -190,9 +194,10 @@ export function beginTransaction(
     visitInSteps: (space, interval, visit) => visitInSteps(store[space], interval, newest, visit),
     count: (space, interval) => countWithin(store[space].newest, interval),
     put(space, key, value, lease = noBytes) {
-      const isFull = space === "data" && bytesOf(store).held > quotaBytes;
-      if (isFull) throw new EtcdError("noSpace");
-      write({ kind: "put", space, key, value, lease, salt: makeSalt() });
+      if (space === "data" && isFull(store, quota)) throw new EtcdError("noSpace");
+      const salt = makeSalt();
+      const valueHash = valueHashOf({ salt, value }, sha256);
+      write({ kind: "put", space, key, value, lease, salt, valueHash });
     },
     delete: (space, interval) => write({ kind: "delete", space, ...interval }),
     deleteInSteps,

@@ -64,6 +64,12 @@ export type StateCaptured = {
   readonly index: number;
   readonly state: Uint8Array;
 };
+/** The outcome of `fetch-files` for this very state. If it is whole, all its files are durable here. */
+export type FilesFetched = {
+  readonly kind: "files-fetched";
+  readonly state: Uint8Array;
+  readonly isWhole: boolean;
+};
 /** Hash of the application's state at the mark at `index`, which this replica has applied. */
 export type StateHashed = {
   readonly kind: "state-hashed";
@@ -105,6 +111,7 @@ export type Input =
   | Read
   | Persisted
   | StateCaptured
+  | FilesFetched
   | StateHashed
   | CheckpointSigned
   | VoteSigned

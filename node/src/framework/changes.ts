@@ -3,6 +3,7 @@ import type { Bytes } from "../store/bytes.ts";
 import { startingWith } from "../store/bytes.ts";
 import { changesAfter, type Version, visitKeys } from "../store/keyspace.ts";
 import type { Moment, Store } from "../store/store.ts";
+import { valueBytesOf } from "../store/storedValues.ts";
 import type { AnyService } from "./anyService.ts";
 import { type Fields, idIn, placeOf, readRow, type Table } from "./tables.ts";
 
@@ -33,7 +34,7 @@ export type StoreAt = { readonly store: Store; readonly at: Moment };
 
 /** Versions read in one go, including those of other services. Large ones count for more. */
 const versionsAtOnce = 1_000;
-const weightOf = ({ value }: Version): number => 1 + (value?.length ?? 0) / 4_096;
+const weightOf = (version: Version): number => 1 + valueBytesOf(version) / 4_096;
 
 /**
  * @param since null if the copy is empty
@@ -56,10 +57,12 @@ export function changesOf(
     from.key === undefined
       ? newest(versionsAfter(storeAt, from.revision, versionsAtOnce))
       : page(storeAt, tables, { ...from, key: from.key });
-  const changes = versions.flatMap(({ key, value }) => {
+  const changes = versions.flatMap((version) => {
+    const { key } = version;
     const owner = tables.find(({ place }) => key.startsWith(place));
     const id = owner === undefined ? null : idIn(owner.place, key);
     if (owner === undefined || id === null) return [];
+    const { value } = version;
     return {
       table: owner.table,
       id,

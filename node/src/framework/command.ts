@@ -11,7 +11,7 @@ import type { Handler, Handlers } from "../commands/handlers.ts";
 import { entryBytesMax } from "../commands/limits.ts";
 import type { Request } from "../commands/request.ts";
 import type { Transaction } from "../commands/transaction.ts";
-import { type Interval, only, startingWith } from "../store/bytes.ts";
+import { bytesOf, type Interval, only, startingWith } from "../store/bytes.ts";
 import { fromUtf8, toUtf8 } from "../store/utf8.ts";
 import { type Alias, commandsOf, type FindCommand, readInAnyCase } from "./alias.ts";
 import type { AnyService, Call } from "./anyService.ts";
@@ -23,7 +23,7 @@ import { requireCall } from "./rights.ts";
 import { filled } from "./route.ts";
 import { forgetSent, type OnChain, type Recorded, record } from "./sent.ts";
 import type { Cluster } from "./service.ts";
-import { placeOf } from "./tables.ts";
+import { keyOf, placeOf } from "./tables.ts";
 
 export type RequestParts = {
   readonly params: Readonly<Record<string, string>>;
@@ -80,6 +80,21 @@ export function keysThatAre(
       return [declared.kind === "table" ? startingWith(place) : only(place)];
     }),
   );
+}
+
+/** All keys that services read. */
+export function keysOfServices(
+  services: readonly Pick<AnyService, "name" | "fields">[],
+): readonly Interval[] {
+  const root = bytesOf(keyOf(""));
+  const elsewhere = services.flatMap(({ name, fields }) =>
+    Object.entries(fields).flatMap(([field, declared]) => {
+      const place = placeOf(name, field, declared);
+      if (place.startsWith(root)) return [];
+      return [declared.kind === "table" ? startingWith(place) : only(place)];
+    }),
+  );
+  return [startingWith(root), ...elsewhere];
 }
 
 /** The prefix keeps services' names apart from etcd's commands. */

@@ -13,6 +13,7 @@ import { statementOf } from "./contract/statements.ts";
 import type { Member, MemberOptions } from "./member.ts";
 import type { ChainView, PeerAddress, PeerEvents, PeerRequest, PeerResponse } from "./ports.ts";
 import type { Runner } from "./runner.ts";
+import { answerFileRequest, filesService } from "./state/fileRequests.ts";
 
 /**
  * The members to connect to: current ones, nodes that wait to become members, and
@@ -48,7 +49,7 @@ export function bootsInUse({ setup, peers, membership, view }: Replica): Readonl
 export function peerEventsFor(
   runner: Runner,
   calls: Calls,
-  options: MemberOptions & Pick<Member, "clock" | "peers">,
+  options: MemberOptions & Pick<Member, "clock" | "peers" | "files" | "replicated">,
 ): PeerEvents {
   const { log, hurryView, refreshView, recoverVoter, count } = options;
   const budget = createCommandBudget();
@@ -100,6 +101,10 @@ export function peerEventsFor(
       if (request.kind !== "service") return answer(runner, calls, budget, request);
       if (request.service === clockService)
         return { kind: "service", answer: encodeTime(options.clock) };
+      if (request.service === filesService) {
+        const data = options.replicated.read((store) => store.data);
+        return answerOf(answerFileRequest(request.payload, { files: options.files, data }));
+      }
       return answerOf(options.answerMember(request.service, request.payload));
     },
   };

@@ -1,6 +1,6 @@
 /** Executes the core's effects, except for persist and send, which belong to the runner. */
 import type { Checkpoint } from "../consensus/checkpoints/checkpoint.ts";
-import type { Halt, Note } from "../consensus/effect.ts";
+import type { FetchFiles, Halt, Note } from "../consensus/effect.ts";
 import type { Input } from "../consensus/input.ts";
 import type { Hash } from "../consensus/state/ids.ts";
 import type { Replica } from "../consensus/state/replica.ts";
@@ -26,6 +26,7 @@ export type PerformerOptions = {
   readonly input: (input: Input) => void;
   /** Called when the state was hashed for a mark, and nothing has been applied since. */
   readonly onStateHashed: () => void;
+  readonly fetchFiles: (effect: FetchFiles) => void;
   readonly refreshView: () => void;
   readonly snapshotEvery: number;
   readonly log: Log;
@@ -68,6 +69,9 @@ export function createPerformer(
         break;
       case "restore":
         replicated.restore(effect.snapshot).then(onApplied, options.onDefect);
+        break;
+      case "fetch-files":
+        options.fetchFiles(effect);
         break;
       case "sign-checkpoint":
         sign(effect.checkpoint);

@@ -10,6 +10,7 @@ import type { Boot, BootKey, Hash, Mandate, MemberId, Term } from "../consensus/
 import type { DamageMark } from "../consensus/state/replica.ts";
 import type { Snapshot } from "../consensus/state/snapshot.ts";
 import type { CounterName, HistogramName, LabelsOf } from "./report/metrics.ts";
+import type { StoreFiles, StoreFilesOptions } from "./state/storeFiles.ts";
 
 /** Structured logging; an adapter hides the library. Never pass it secrets, quotes or credentials. */
 export type Log = {
@@ -56,6 +57,10 @@ export type Journal = {
    * later snapshot has replaced before it was written.
    */
   write(writes: readonly Write[]): Promise<void>;
+  /** Call this once, before the first write. The store's files share the journal's directory and its health. */
+  openStoreFiles(options: StoreFilesOptions): StoreFiles;
+  /** Empties `recovered`, which may be large. */
+  releaseRecovered(): void;
   health(): JournalHealth;
   /** Waits for writes in progress, then releases the directory. */
   close(): Promise<void>;

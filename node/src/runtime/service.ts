@@ -1,12 +1,14 @@
 /** A node's interface for clients. The HTTP adapter serves it; tests call it directly. */
 
 import type { Lookup } from "../commands/etcd/rights.ts";
+import type { Usage } from "../commands/quota.ts";
 import type { Request } from "../commands/request.ts";
 import type { SignedCheckpoint } from "../consensus/checkpoints/checkpoint.ts";
 import type { BootKey, MemberId, Term } from "../consensus/state/ids.ts";
 import type { AnyService } from "../framework/anyService.ts";
 import type { ReadPoint } from "../framework/service.ts";
 import type { Bytes } from "../store/bytes.ts";
+import type { Listing } from "../store/snapshot.ts";
 import type { Moment, Store } from "../store/store.ts";
 import type { SpaceName } from "../store/writes.ts";
 import type { BootProof, VerifyWorkload } from "./attestation.ts";
@@ -206,24 +208,24 @@ export type StoreAccess = {
   size(): StoreSize;
   /** When a lease ends, by `performance.now()`; null unless this member leads, and counts its time. */
   readonly leaseEndMs?: (lease: Bytes) => number | null;
-  /** All clients' keys as committed here, in the layout of snapshot.ts. The copy is as large as the store. */
+  /** All clients' keys as committed here, to be encoded in the layout of snapshot.ts. */
   copy(): Promise<StoreCopy>;
 };
 
 /**
- * Approximate bytes in memory. `held` leaves out replaced versions and deletions. When it exceeds the quota, the
- * leader refuses to write keys, but still deletes them.
+ * Approximate bytes in memory and in files together. `held` leaves out replaced versions and deletions. When it exceeds
+ * the quota, the leader refuses to write keys, but still deletes them.
  */
-export type StoreSize = {
-  readonly all: number;
-  readonly held: number;
-  readonly quotaBytes: number;
+export type StoreSize = Usage & {
+  readonly memory: Usage;
+  readonly disk: Usage;
+  readonly isFull: boolean;
   /** The number of clients' keys. */
   readonly keyCount: number;
 };
 
-/** `revision` is that of the clients' keys in the copy. */
-export type StoreCopy = { readonly state: Uint8Array; readonly revision: number };
+/** Call `release` when the copy has been sent. Until then its files are kept. */
+export type StoreCopy = { readonly listing: Listing; readonly release: () => void };
 
 /** The result of a command, and the log index at which it took effect. */
 export type Placed = { readonly index: number; readonly term: Term; readonly result: string };

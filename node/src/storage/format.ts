@@ -5,6 +5,7 @@
  *   promises            two slots, at 0 and 4096: if one is damaged, the other is still there
  *   snapshot            the latest one; written as `snapshot.new`, then renamed
  *   00000001.segment …  the log; `spare.segment` is prepared for the next one
+ *   *.values, *.index   the store, if the snapshot's state is a manifest: see storeFiles/
  *   lost-data.*         empty files that mark the disk as having lost data: see damageMark.ts
  *   *.damaged           data that recovery could not use, kept for analysis
  *

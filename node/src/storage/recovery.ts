@@ -32,6 +32,8 @@ import {
 } from "./scan.ts";
 import { type ClosedSegment, spareName } from "./segments.ts";
 import { readSnapshot, type StoredSnapshot, snapshotPath } from "./snapshots.ts";
+import { parseManifest } from "./storeFiles/manifest.ts";
+import { isIndexWhole } from "./storeFiles/readIndex.ts";
 
 export type RecoveredLog = {
   readonly stored: StoredSnapshot | null;
@@ -69,7 +71,7 @@ export async function recoverLog(options: RecoveryOptions): Promise<RecoveredLog
   }
   const read = orUnusable(directory, () => {
     for (const sequence of sequencesIn(directory)) readHeaderOf(directory, sequence);
-    return readSnapshot(directory);
+    return readWholeSnapshot(directory);
   });
   if (read === "damaged") {
     await markDamage(disk, directory, "snapshot");
@@ -127,7 +129,7 @@ export function readLog(
   digest: Digest,
 ): Pick<RecoveredLog, "stored" | "entries"> & { readonly damage: string | null } {
   return orUnusable(directory, () => {
-    const read = readSnapshot(directory);
+    const read = readWholeSnapshot(directory);
     const stored = read === "damaged" ? null : read;
     const firstSequence = stored?.firstSegment ?? 1;
     const sequences = sequencesIn(directory).filter((sequence) => sequence >= firstSequence);
@@ -138,6 +140,14 @@ export function readLog(
     const earlier = isMarked ? `${directory} has lost data, as its file lost-data.* shows` : null;
     return { stored, entries, damage: damageOf(directory, read === "damaged", cut) ?? earlier };
   });
+}
+
+/** A snapshot is damaged if its index is. Damaged values can be fetched one by one, and do not count. */
+function readWholeSnapshot(directory: string): ReturnType<typeof readSnapshot> {
+  const read = readSnapshot(directory);
+  if (read === null || read === "damaged") return read;
+  const manifest = parseManifest(read.snapshot.state);
+  return manifest === null || isIndexWhole(directory, manifest) ? read : "damaged";
 }
 
 /** The file and its fault, for people; null if the log is whole, or ends in a torn write. */

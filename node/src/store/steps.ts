@@ -1,15 +1,34 @@
 /**
  * Long work in steps of about 0.1 ms, so that the caller can do other things in between. A function that returns steps
  * starts only when the first step is taken. A step may yield the share of the work that is done, from 0 to 1.
+ * Or it may yield a promise that never rejects: then the next step should wait for it.
  */
-export type Steps<Result> = Generator<number | undefined, Result, void>;
+export type Steps<Result> = Generator<number | Promise<void> | undefined, Result, void>;
+
+/** Waits for a result between two steps. Such steps cannot be taken with `finish`. @throws what the promise does */
+export function* waitFor<Result>(promise: Promise<Result>): Steps<Result> {
+  let outcome = (): Result => {
+    throw new Error("expected the next step to wait for the promise");
+  };
+  yield promise.then(
+    (result) => {
+      outcome = () => result;
+    },
+    (error: unknown) => {
+      outcome = () => {
+        throw error;
+      };
+    },
+  );
+  return outcome();
+}
 
 /** The same steps as a part of longer work: their share runs from `from` to `to`. */
 export function* within<Result>(steps: Steps<Result>, from: number, to: number): Steps<Result> {
   for (;;) {
     const next = steps.next();
     if (next.done === true) return next.value;
-    yield typeof next.value === "number" ? from + next.value * (to - from) : undefined;
+    yield typeof next.value === "number" ? from + next.value * (to - from) : next.value;
   }
 }
 

@@ -66,6 +66,12 @@ function watchStore({ gauge }: Metrics, nodeState: NodeState): void {
   gauge("etcd_mvcc_db_total_size_in_bytes", () => size()?.all ?? null);
   gauge("etcd_mvcc_db_total_size_in_use_in_bytes", () => size()?.held ?? null);
   gauge("etcd_debugging_mvcc_db_total_size_in_bytes", () => size()?.all ?? null);
+  gauge("store_memory_bytes", () => size()?.memory.held ?? null);
+  gauge("store_memory_quota_bytes", () => size()?.memory.quotaBytes ?? null);
+  gauge("store_disk_bytes", () => size()?.disk.held ?? null);
+  gauge("store_disk_quota_bytes", () => size()?.disk.quotaBytes ?? null);
+  gauge("store_files_bytes", () => nodeState.member?.files.usage().bytes ?? null);
+  gauge("values_unavailable", () => nodeState.member?.files.usage().unavailableValues ?? null);
   gauge("etcd_debugging_mvcc_keys_total", () => size()?.keyCount ?? null);
 }
 

@@ -18,6 +18,8 @@ import { dayMs, startMachine } from "./clock/machine.ts";
 const view = viewOf(rosterOfBoots([a, b, c]), 5, a);
 
 /** What a node in mandate 5 does with a vote from B. */
+type Options = Parameters<typeof peerEventsFor>[2];
+
 async function hear(vote: NoConfidence | Removal, signer: MemberId | null) {
   const [input, refreshView] = [vi.fn(), vi.fn()];
   const { count, counted } = recordingCount();
@@ -30,7 +32,7 @@ async function hear(vote: NoConfidence | Removal, signer: MemberId | null) {
   };
   const { clock } = startMachine();
   peerEventsFor(runner, {} as Calls, {
-    ...(options as MemberOptions),
+    ...(options as Options),
     clock,
     peers: () => null,
   }).message(b, vote);
@@ -77,7 +79,7 @@ test("a member that starts with a wrong clock takes the others' time as soon as 
     const membership = { valid: new Map(), outgoing: new Map() };
     const replica = () => ({ view, membership, setup: { self: a } });
     const runner = { input: vi.fn(), replica } as unknown as Runner;
-    const options = { hurryView: vi.fn() } as unknown as MemberOptions;
+    const options = { hurryView: vi.fn() } as unknown as Options;
     return peerEventsFor(runner, {} as Calls, {
       ...options,
       clock,
@@ -97,7 +99,7 @@ test("a leader starts a round for a follower's read only if the request does not
   const runner: Partial<Runner> = { replica: () => leader };
   const calls: Partial<Calls> = { read: round };
   const { clock } = startMachine();
-  const options = { ...({} as MemberOptions), clock, peers: () => null };
+  const options = { ...({} as Options), clock, peers: () => null };
   const { request } = peerEventsFor(runner as Runner, calls as Calls, options);
 
   const ready = { kind: "read-index", index: 1, term: 1 };
@@ -111,7 +113,7 @@ test("a leader limits the bytes of the commands that other members have passed o
   const calls = createCalls({ commandMsMax: 1, readMsMax: 1, waitingMax: 4_096 }, () => 0);
   const propose = vi.fn();
   const events = peerEventsFor({ propose } as unknown as Runner, calls, {
-    ...({} as MemberOptions),
+    ...({} as Options),
     clock: startMachine().clock,
     peers: () => null,
   });

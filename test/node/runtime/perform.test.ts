@@ -27,6 +27,7 @@ function open(sign: () => Promise<string> = () => Promise.resolve(signature)) {
   const performer = createPerformer({
     replicated: createReplicated(storeOptions),
     calls,
+    fetchFiles: () => expect.fail(),
     contractRequester: { carryOut: () => expect.fail(), idle: () => Promise.resolve() },
     signCheckpoint: (checkpoint) => {
       signed.push(checkpoint);

@@ -23,7 +23,7 @@ function stepsIn(steps: Steps<unknown>): number {
 test("of large records a step writes and reads few", () => {
   const store = emptyStore();
   for (let at = 0; at < 5; at += 1) put(store, `k${at}`, "x".repeat(1_048_576));
-  expect(stepsIn(encodeStore(store, momentOf(store)))).toBe(8);
+  expect(stepsIn(encodeStore(store, momentOf(store)))).toBe(9);
   expect(stepsIn(decodeStore(finish(encodeStore(store, momentOf(store)))))).toBe(5);
 });
 

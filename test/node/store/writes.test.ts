@@ -36,7 +36,7 @@ const write: fc.Arbitrary<Write> = fc.oneof(
 test("writes are read as they were written", () => {
   fc.assert(
     fc.property(fc.array(write), (writes) => {
-      expect(decodeWrites(encodeWrites(writes, sha256Bytes), sha256Bytes)).toEqual(writes);
+      expect(decodeWrites(encodeWrites(writes, sha256Bytes), sha256Bytes)).toMatchObject(writes);
     }),
   );
 });

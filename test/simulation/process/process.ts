@@ -27,7 +27,7 @@ export type ContractRequest = Exclude<
   {
     kind:
       | ("persist" | "send" | "commit" | "restore" | "appended" | "declined" | "read-ready")
-      | ("refresh-view" | "note" | "halt");
+      | ("fetch-files" | "refresh-view" | "note" | "halt");
   }
 >;
 
@@ -225,6 +225,8 @@ function perform(running: Running, process: Process, writer: Writer, effect: Eff
         calls.onApplied(applied.index());
       });
       return;
+    case "fetch-files":
+      throw new Error("expected a state without files");
     case "appended":
       calls.onAppended(effect);
       return;

@@ -48,6 +48,7 @@ export function describeInput(input: Input, nameOf: NameOf): Line {
       return () => `${nameOf(input.boot.bootKey)} answers${input.answers ? " again" : " no more"}`;
     case "timeout-changed":
       return () => `a leader may be silent for ${input.suspectAfterMs} ms`;
+    case "files-fetched":
     case "registered":
     case "step-down":
       return () => input.kind;
@@ -86,6 +87,7 @@ export function describeEffect(effect: Effect, nameOf: NameOf): Line {
       return () => `${effect.kind} at ${effect.checkpoint.index}`;
     case "report-equivocation":
       return () => `report the equivocation of ${letterOf(effect.member)}`;
+    case "fetch-files":
     case "appended":
     case "declined":
     case "refresh-view":

@@ -33,12 +33,12 @@ import { refold } from "./mergeEntries.ts";
 /** A transfer may take one suspicion time per chunk, and this many more, since it may have to begin again. */
 const transferTimeouts = 10;
 
-/** The runtime captured the state at `index`. The snapshot replaces the entries up to there. */
+/** The runtime captured the state at `index`. The snapshot replaces the entries up to there. The same state may
+ * be captured again, to name other files. */
 export function onStateCaptured(replica: Replica, { index, state }: StateCaptured): Step {
   const { log, snapshot, commitIndex } = replica;
   const at = positionAt(log, index);
-  if (at === null || index > commitIndex || index <= (snapshot?.at.index ?? 0))
-    return stay(replica);
+  if (at === null || index > commitIndex || index < (snapshot?.at.index ?? 1)) return stay(replica);
   const membership = closedMembership(dropReplacedRosters(refold(replica, index), index));
   const kept = compact(log, Math.min(retainedAfter(replica, index), oldestNeeded(replica, index)));
   const [tree, base] = [frontierAt(replica, index), frontierAt(replica, kept.before.index)];
@@ -164,7 +164,9 @@ function collect(replica: Replica, from: Boot, chunk: SnapshotChunk): Step {
   if (chunk.at.index <= replica.commitIndex) return confirm(replica, from, chunk);
   const known = replica.incoming;
   const continues =
-    known !== null && known.from === from.bootKey && known.at.hash === chunk.at.hash;
+    known?.from === from.bootKey &&
+    known.at.hash === chunk.at.hash &&
+    known.totalBytes === chunk.totalBytes;
   const begun: Incoming = continues
     ? known
     : {
@@ -180,10 +182,19 @@ function collect(replica: Replica, from: Boot, chunk: SnapshotChunk): Step {
   if (fits) begun.state.set(chunk.bytes, chunk.offset);
   const incoming = fits ? { ...begun, offset: begun.offset + chunk.bytes.length } : begun;
   const held = { ...replica, incoming };
-  if (incoming.offset >= incoming.totalBytes) {
+  if (incoming.offset < incoming.totalBytes) return acknowledgeChunk(held, from, chunk);
+  const { at, state, hasFiles } = incoming;
+  if (hasFiles === true || replica.setup.namesFiles?.(state) !== true) {
     return andThen(install(held, incoming), (installed) => confirm(installed, from, chunk));
   }
-  return emit(held, {
+  const fetching = { ...held, incoming: { ...incoming, deferred: { from, chunk } } };
+  return andThen(emit(fetching, { kind: "fetch-files", from, at, state }), (next) =>
+    acknowledgeChunk(next, from, chunk),
+  );
+}
+
+function acknowledgeChunk(replica: Replica, from: Boot, chunk: SnapshotChunk): Step {
+  return emit(replica, {
     kind: "send",
     to: from,
     after: "durable",
@@ -191,7 +202,7 @@ function collect(replica: Replica, from: Boot, chunk: SnapshotChunk): Step {
       kind: "snapshot-ack",
       term: chunk.term,
       atIndex: chunk.at.index,
-      offset: incoming.offset,
+      offset: replica.incoming?.offset ?? 0,
     },
   });
 }

@@ -35,7 +35,6 @@ export async function alarmsAt(
   consistency: "linearizable" | "local",
 ): Promise<readonly bigint[]> {
   const raised = await service.store.read(consistency, (_store, _at, lookup) => alarmedIn(lookup));
-  const { held, quotaBytes } = service.store.size();
-  const full = held > quotaBytes ? [idOf(service.status().node.wallet)] : [];
+  const full = service.store.size().isFull ? [idOf(service.status().node.wallet)] : [];
   return [...new Set([...raised, ...full])];
 }

@@ -5,6 +5,8 @@
  * so a very slow client looks the same.
  */
 import { EtcdError } from "../../commands/etcd/errors.ts";
+import { measureKeyValue } from "../../commands/etcd/keyValues.ts";
+import { largeAnswerBytes } from "../../commands/etcd/range.ts";
 import type { RangeResponse } from "../../commands/etcd/schema.ts";
 import { type CallSignal, nodeSignalOf } from "./callSignal.ts";
 import type { Call } from "./context.ts";
@@ -113,10 +115,10 @@ const answerRoom = createAnswerRoom({
 });
 
 /** Smaller answers need no room: other limits apply to them. */
-const largeBytes = 1_024 * 1_024;
+const largeBytes = largeAnswerBytes;
 /** A longer answer takes no more memory, because it is encoded while it is sent. */
 const encodedBytesMax = 2 * 1_024 * 1_024;
-/** The memory for one key in an answer that is not encoded yet. Its name and value are the store's own. */
+/** The memory for one key in an answer that is not encoded yet. Its name is the store's own, and so is its value unless that is in a file. */
 const keyBytes = 100;
 
 /** After a wait it reads again, so that the first result is not held in memory meanwhile. */
@@ -135,8 +137,8 @@ export async function readWithinRoom(
 /** Stops counting at `bytesMax`. */
 function bytesIn(kvs: RangeResponse["kvs"], bytesMax: number): number {
   let bytes = 0;
-  for (const { key, value } of kvs) {
-    bytes += key.length + value.length;
+  for (const kv of kvs) {
+    bytes += measureKeyValue(kv);
     if (bytes >= bytesMax) return bytesMax;
   }
   return bytes;

@@ -1,9 +1,10 @@
 /** Locks and elections share one queue. In an election, places have a value that all may read. */
 import { EtcdError } from "../../commands/etcd/errors.ts";
+import { keyValueOf, readValues } from "../../commands/etcd/keyValues.ts";
 import { create } from "../../commands/etcd/message.ts";
 import * as schema from "../../commands/etcd/queueSchema.ts";
-import { keyValueOf } from "../../commands/etcd/range.ts";
 import { deleteRangeRequest } from "../../commands/etcd/schema.ts";
+import { clientWork } from "../../runtime/lib/clientWork.ts";
 import { noBytes } from "../../store/bytes.ts";
 import { type Version, visitKeys } from "../../store/keyspace.ts";
 import { readWithRights } from "./context.ts";
@@ -58,7 +59,9 @@ export const electionMethods: Readonly<Record<string, Method>> = {
         return oldest;
       });
       if (first === null) throw new EtcdError("nobodyElected");
-      return { kv: keyValueOf(first) };
+      const kv = keyValueOf(first);
+      await clientWork.runSteps(readValues([kv]));
+      return { kv };
     },
   ),
   "v3electionpb.Election/Resign": method(

@@ -2,6 +2,7 @@
  * The events of one revision belong together, but may be too large for one message. A client that asks for fragments
  * gets them in several messages, and all but the last say that more follow.
  */
+import { measureKeyValue } from "../../commands/etcd/keyValues.ts";
 import type { Event, WatchResponse } from "../../commands/etcd/schema.ts";
 
 /** Many clients take at most 4 MiB, and a single event may have 3. */
@@ -22,8 +23,5 @@ export function* fragmentsOf(events: readonly Event[]): Generator<Fragment, void
 }
 
 export function sizeOf({ kv, prev_kv }: Event): number {
-  return [kv, prev_kv].reduce(
-    (sum, each) => sum + (each?.key.length ?? 0) + (each?.value.length ?? 0),
-    0,
-  );
+  return [kv, prev_kv].reduce((sum, each) => sum + (each === null ? 0 : measureKeyValue(each)), 0);
 }

@@ -19,6 +19,7 @@ import {
 } from "../http2/stream.ts";
 import type { Failure } from "./context.ts";
 import { framed } from "./messages.ts";
+import { type ReadAhead, startReadAhead } from "./readAhead.ts";
 import { sendBacklog } from "./sendBacklog.ts";
 
 /** The stream for a call's answers, with the metrics that count them. */
@@ -61,7 +62,7 @@ export type LongMessage = {
   /** Call this when the client has taken everything that was queued, or is gone. */
   goOn(): void;
   sentBytes(): number;
-  /** Resolves once the last part is queued, or the client is gone. */
+  /** Resolves once the last part is queued, or the client is gone. Rejects if a value cannot be read. */
   readonly sent: Promise<void>;
 };
 
@@ -72,9 +73,9 @@ export function sendLong(line: Line, schema: Message<unknown>, value: unknown): 
   let wake = (): void => undefined;
 
   /** A message begins with its length, so each part is encoded twice. */
-  function* sendHead(): Steps<void> {
+  function* sendHead(values: ReadAhead): Steps<void> {
     let length = 0;
-    for (const part of encodeParts(schema, value)) {
+    for (const part of encodeParts(schema, yield* values.blank())) {
       if (stream.isClosed) return;
       length += part.length;
       // Counts as progress: the client has nothing to take yet.
@@ -87,8 +88,11 @@ export function sendLong(line: Line, schema: Message<unknown>, value: unknown): 
   }
 
   /** @returns a promise that resolves when the client takes more; null after the last part */
-  function* sendWhileTaken(): Steps<{ readonly taken: Promise<void> } | null> {
-    for (let part = parts.next(); part.done !== true && !stream.isClosed; part = parts.next()) {
+  function* sendWhileTaken(values: ReadAhead): Steps<{ readonly taken: Promise<void> } | null> {
+    for (;;) {
+      yield* values.load();
+      const part = parts.next();
+      if (part.done === true || stream.isClosed) return null;
       countSent(line, part.value);
       sentBytes += part.value.length;
       if (!send(stream, part.value)) {
@@ -98,15 +102,19 @@ export function sendLong(line: Line, schema: Message<unknown>, value: unknown): 
       }
       yield;
     }
-    return null;
   }
 
   async function sendAll(): Promise<void> {
-    await clientWork.runSteps(sendHead());
-    for (;;) {
-      const paused = await clientWork.runSteps(sendWhileTaken());
-      if (paused === null) return;
-      await paused.taken;
+    const values = await clientWork.runSteps(startReadAhead(value));
+    try {
+      await clientWork.runSteps(sendHead(values));
+      for (;;) {
+        const paused = await clientWork.runSteps(sendWhileTaken(values));
+        if (paused === null) return;
+        await paused.taken;
+      }
+    } finally {
+      values.release();
     }
   }
 

@@ -5,6 +5,7 @@ import { clientWork } from "../../runtime/lib/clientWork.ts";
 import type { Steps } from "../../store/steps.ts";
 import type { Taker } from "./answerRoom.ts";
 import { jsonPieces } from "./json.ts";
+import { type ReadAhead, startReadAhead } from "./readAhead.ts";
 
 type JsonTaker = Taker & { hasRoom: boolean; piecesTaken: number | null };
 export type Receiver = { readonly response: ServerResponse; readonly taker: JsonTaker };
@@ -49,12 +50,41 @@ const madeAtOnce = 32_768;
 /** An answer up to this size has its length in the headers. A longer one is made while it is sent. */
 const madeAheadBytes = 2_097_152;
 
-export async function answerInPieces(
-  { response, taker }: Receiver,
+/** @throws ValueUnavailableError, perhaps after a part of the answer */
+export function answerInPieces(
+  to: Receiver,
   schema: Message<unknown>,
   value: unknown,
 ): Promise<void> {
-  const texts = jsonPieces(schema, value);
+  return withTexts(schema, value, (texts) => writeAnswer(to, texts));
+}
+
+/** Sends one long answer of a streaming call. */
+export function sendResult(
+  response: ServerResponse,
+  schema: Message<unknown>,
+  value: unknown,
+): Promise<void> {
+  return withTexts(schema, value, (texts) => writeResult(response, texts));
+}
+
+type Texts = { readonly pieces: Iterator<string>; readonly values: ReadAhead };
+
+async function withTexts(
+  schema: Message<unknown>,
+  value: unknown,
+  write: (texts: Texts) => Promise<void>,
+): Promise<void> {
+  const started = clientWork.runSteps(startReadAhead(value));
+  const values = started instanceof Promise ? await started : started;
+  try {
+    await write({ pieces: jsonPieces(schema, value), values });
+  } finally {
+    values.release();
+  }
+}
+
+async function writeAnswer({ response, taker }: Receiver, texts: Texts): Promise<void> {
   for (;;) {
     const made = clientWork.runSteps(piecesOf(texts, madeAheadBytes));
     const { pieces, isLast } = made instanceof Promise ? await made : made;
@@ -75,13 +105,7 @@ export async function answerInPieces(
   }
 }
 
-/** Sends one long answer of a streaming call. */
-export async function sendResult(
-  response: ServerResponse,
-  schema: Message<unknown>,
-  value: unknown,
-): Promise<void> {
-  const texts = jsonPieces(schema, value);
+async function writeResult(response: ServerResponse, texts: Texts): Promise<void> {
   response.write('{"result":');
   for (let isOver = false; !isOver; ) {
     const { pieces, isLast } = await clientWork.runSteps(piecesOf(texts, pieceBytes));
@@ -95,7 +119,7 @@ export async function sendResult(
 
 /** Takes texts until they have about `bytesMax`, or none is left. */
 function* piecesOf(
-  texts: Iterator<string>,
+  texts: Texts,
   bytesMax: number,
 ): Steps<{ readonly pieces: Buffer[]; readonly isLast: boolean }> {
   const pieces: Buffer[] = [];
@@ -107,8 +131,9 @@ function* piecesOf(
     }
     [text, restedAt] = ["", 0];
   };
+  yield* texts.values.load();
   while (length < bytesMax) {
-    const next = texts.next();
+    const next = texts.pieces.next();
     if (next.done === true) break;
     text += next.value;
     length += next.value.length;
@@ -116,6 +141,7 @@ function* piecesOf(
     restedAt = text.length;
     if (text.length >= pieceBytes) cut();
     yield;
+    yield* texts.values.load();
   }
   cut();
   return { pieces, isLast: length < bytesMax };

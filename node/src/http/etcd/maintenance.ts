@@ -3,17 +3,20 @@ import { setTimeout as pause } from "node:timers/promises";
 import { crc32 } from "node:zlib";
 import { compactedBefore } from "../../commands/etcd/compaction.ts";
 import { EtcdError } from "../../commands/etcd/errors.ts";
+import { keyValueOf } from "../../commands/etcd/keyValues.ts";
 import * as schema from "../../commands/etcd/maintenanceSchema.ts";
 import { create, type ValueOf } from "../../commands/etcd/message.ts";
-import { keyValueOf, revisionFor } from "../../commands/etcd/range.ts";
+import { revisionFor } from "../../commands/etcd/range.ts";
 import type { Lookup } from "../../commands/etcd/rights.ts";
 import { header, keyValue } from "../../commands/etcd/schema.ts";
 import { encode } from "../../commands/etcd/wire.ts";
 import { clientWork } from "../../runtime/lib/clientWork.ts";
 import { idOf } from "../../runtime/report/etcdId.ts";
-import { recordsAt } from "../../store/snapshot.ts";
+import { type Interval, noBytes, startingWith } from "../../store/bytes.ts";
+import { pageOfKeys } from "../../store/keyspace.ts";
 import type { Steps } from "../../store/steps.ts";
 import { type Moment, type Store, whileKept } from "../../store/store.ts";
+import { visitLoaded } from "../../store/storedValues.ts";
 import type { Call } from "./context.ts";
 import { type Method, method } from "./method.ts";
 import { asRoot, readingAt } from "./methods.ts";
@@ -66,8 +69,8 @@ function downgrade({ action, version }: ValueOf<typeof schema.downgradeRequest>)
   return { version: versions.own };
 }
 
-/** Some 0.1 ms of work. */
-const bytesAtOnce = 65_536;
+/** Some 0.3 ms of work. */
+const keysAtOnce = 256;
 
 /** Hashes all keys at a revision, with the same result at every member. @param requested 0 for the newest revision */
 async function hashKeys({ service, signal }: Call, requested: number) {
@@ -90,16 +93,16 @@ async function hashKeys({ service, signal }: Call, requested: number) {
 }
 
 function* hashSteps(store: Store, revision: number, signal: Call["signal"]): Steps<number> {
-  let [hash, bytesHashed] = [0, 0];
-  for (const record of recordsAt(store.data, revision)) {
-    if (record !== null) {
-      const bytes = encode(keyValue, keyValueOf(record));
-      hash = crc32(bytes, hash);
-      bytesHashed += bytes.length;
-    }
-    if (record !== null && bytesHashed < bytesAtOnce) continue;
+  let hash = 0;
+  let rest: Interval | null = startingWith(noBytes);
+  while (rest !== null) {
+    const page = pageOfKeys(store.data, rest, revision, keysAtOnce);
+    yield* visitLoaded(page.versions, (version) => {
+      hash = crc32(encode(keyValue, keyValueOf(version)), hash);
+      return !signal.aborted;
+    });
+    rest = page.rest;
     yield;
-    bytesHashed = 0;
     if (signal.aborted) throw new EtcdError("deadline");
   }
   return hash;

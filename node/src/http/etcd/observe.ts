@@ -1,8 +1,8 @@
 /** Tells the client who leads an election, and each value that a leader proclaims, in order. */
 import { EtcdError } from "../../commands/etcd/errors.ts";
+import { keyValueOf, readValues } from "../../commands/etcd/keyValues.ts";
 import { create, type ValueOf } from "../../commands/etcd/message.ts";
 import { type leaderRequest, leaderResponse } from "../../commands/etcd/queueSchema.ts";
-import { keyValueOf } from "../../commands/etcd/range.ts";
 import {
   type KeyValue,
   type WatchResponse,
@@ -21,6 +21,8 @@ type Request = ValueOf<typeof leaderRequest>;
 
 /** Some 0.2 ms of work. */
 const notedAtOnce = 500;
+/** The values of later candidates are read when they lead. */
+const readCandidatesMax = 16;
 const oldestFirst = (a: Version, b: Version): number => a.createRevision - b.createRevision;
 
 export function observe(
@@ -67,6 +69,7 @@ export function observe(
         candidates.set(version.key, keyValueOf(version));
         if (candidates.size % notedAtOnce === 0) yield;
       }
+      yield* readValues([...candidates.values()].slice(0, readCandidatesMax));
       return { revision: at.data };
     });
     tellFirst(revision);

@@ -7,8 +7,9 @@ import { EtcdError } from "../../commands/etcd/errors.ts";
 import { snapshotResponse } from "../../commands/etcd/maintenanceSchema.ts";
 import { create, type ValueOf } from "../../commands/etcd/message.ts";
 import { clientWork } from "../../runtime/lib/clientWork.ts";
-import type { StoreCopy } from "../../runtime/service.ts";
 import { bytesOf } from "../../store/bytes.ts";
+import { encodeListing, type Listing } from "../../store/snapshot.ts";
+import { type Steps, waitFor } from "../../store/steps.ts";
 import { nodeSignalOf } from "./callSignal.ts";
 import { type Call, headerOf } from "./context.ts";
 import { asRoot } from "./methods.ts";
@@ -16,7 +17,7 @@ import type { Answers, Conversation } from "./streams.ts";
 
 const sectorBytes = 512;
 const pieceBytes = 65_536;
-/** Each copy holds the whole store in memory until its client has taken it. */
+/** Each copy keeps its versions and their files until its client has taken it. */
 const copiesMax = 4;
 /** Time for a client to take the next piece. */
 const timeoutMs = 30_000;
@@ -32,19 +33,42 @@ export function snapshot(
   async function send(): Promise<void> {
     // The copy has the keys of all clients.
     await asRoot(call);
-    const copy = await call.service.store.copy();
-    const header = headerOf(call, copy.revision);
-    for (const { blob, remaining_bytes } of piecesOf(copy)) {
-      drained = Promise.withResolvers();
-      // A fast client takes each piece at once, and would otherwise get them all in one turn of the event loop.
-      const isTaken = await clientWork.run(() => {
-        const message = { header, remaining_bytes, blob: bytesOf(blob.toString("latin1")) };
-        return answers.send(create(snapshotResponse, message));
-      });
-      if (!isTaken && !call.signal.aborted) await untilDrained();
-      if (call.signal.aborted) return;
+    const { listing, release } = await call.service.store.copy();
+    try {
+      await clientWork.runSteps(sendCopy(listing));
+    } finally {
+      release();
     }
     answers.end();
+  }
+
+  /** `remaining_bytes` does not count the hash. */
+  function* sendCopy(listing: Listing): Steps<void> {
+    const header = headerOf(call, listing.at.data);
+    const hash = createHash("sha256");
+    let left = Math.ceil(listing.bytes / sectorBytes) * sectorBytes;
+
+    function* sendBlob(blob: Buffer, remaining_bytes: number): Steps<void> {
+      drained = Promise.withResolvers();
+      const message = { header, remaining_bytes, blob: bytesOf(blob.toString("latin1")) };
+      const isTaken = answers.send(create(snapshotResponse, message));
+      if (isTaken || call.signal.aborted) yield;
+      else yield* waitFor(untilDrained());
+      if (call.signal.aborted) throw new EtcdError("deadline");
+    }
+
+    function* sendPart(part: Uint8Array): Steps<void> {
+      for (let at = 0; at < part.length; at += pieceBytes) {
+        const blob = Buffer.from(part.subarray(at, at + pieceBytes));
+        hash.update(blob);
+        left -= blob.length;
+        yield* sendBlob(blob, left);
+      }
+    }
+
+    yield* encodeListing(listing, sendPart);
+    yield* sendPart(new Uint8Array(left));
+    yield* sendBlob(hash.digest(), 0);
   }
 
   async function untilDrained(): Promise<void> {
@@ -78,18 +102,4 @@ export function snapshot(
       if (!isAsked) answers.end(new EtcdError("noMessage"));
     },
   };
-}
-
-/** `remaining_bytes` does not count the hash. */
-function* piecesOf({ state }: Pick<StoreCopy, "state">) {
-  const hash = createHash("sha256");
-  const total = Math.ceil(state.length / sectorBytes) * sectorBytes;
-  for (let at = 0; at < total; at += pieceBytes) {
-    const end = Math.min(at + pieceBytes, total);
-    const blob = Buffer.alloc(end - at);
-    blob.set(state.subarray(at, end));
-    hash.update(blob);
-    yield { blob, remaining_bytes: total - end };
-  }
-  yield { blob: hash.digest(), remaining_bytes: 0 };
 }

@@ -146,7 +146,10 @@ export class UnaryCall implements Listener, Reader, Taker {
     }
     replyHead(line.stream);
     this.long = sendLong(line, method.response, message.answer);
-    void this.long.sent.then(() => replyEnd(line.stream, null));
+    this.long.sent.then(
+      () => replyEnd(line.stream, null),
+      (error: unknown) => replyEnd(line.stream, failureOf(error)),
+    );
   }
 
   private close(): void {

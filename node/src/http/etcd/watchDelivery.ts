@@ -1,18 +1,19 @@
 /** Sends a stream's due watches their events, in passes that give each watch one response. */
 import { errors } from "../../commands/etcd/errors.ts";
+import { readValues } from "../../commands/etcd/keyValues.ts";
 import { create } from "../../commands/etcd/message.ts";
 import { watchResponse } from "../../commands/etcd/schema.ts";
 import { clientWork } from "../../runtime/lib/clientWork.ts";
 import type { Keyspace } from "../../store/keyspace.ts";
 import type { Steps } from "../../store/steps.ts";
-import type { Moment } from "../../store/store.ts";
+import { type Moment, whileKept } from "../../store/store.ts";
 import { headerOf } from "./context.ts";
 import { fragmentsOf } from "./fragments.ts";
 import { changesAtOnce, eventsFor, type Found, isLong } from "./watchEvents.ts";
 import { reportProgress } from "./watchProgress.ts";
 import { cancel, isEnded, readFor, type Watch, type WatchStream } from "./watchStream.ts";
 
-/** What an event counts for in `sendBacklog` before it is encoded. Its key and value are the store's own. */
+/** What an event counts for in `sendBacklog` before it is encoded. Its key and value are the store's own, or in a file. */
 const heldEventBytes = 32;
 /** Encoding this many bytes takes as long as reading a change. */
 const bytesPerChange = 200;
@@ -77,6 +78,10 @@ function* deliver(stream: WatchStream, watch: Watch, data: Keyspace, at: Moment)
   }
   const found = yield* eventsFor({ options, intervals, seen }, { data, revision, matched });
   if (found === null) return 1;
+  if (!isLong(found)) {
+    const values = readValues(found.events.flatMap(({ kv, prev_kv }) => [kv, prev_kv]));
+    if ((yield* whileKept(values, { store: { data }, at: { data: seen } })) === null) return 1;
+  }
   sendEvents(stream, watch, found, at);
   feed.advance(watch, found.upTo);
   return changesPerResponse + found.looked + found.bytes / bytesPerChange;

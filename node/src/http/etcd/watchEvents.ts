@@ -1,6 +1,6 @@
 /** Builds a watch's next events from the store's changes. */
 import { create } from "../../commands/etcd/message.ts";
-import { keyValueOf } from "../../commands/etcd/range.ts";
+import { keyValueOf } from "../../commands/etcd/keyValues.ts";
 import { type Event, event, type WatchCreateRequest } from "../../commands/etcd/schema.ts";
 import { type Bytes, type Interval, isWithin } from "../../store/bytes.ts";
 import {
@@ -78,7 +78,6 @@ export function* eventsFor(
   return { events, bytes, upTo: Math.max(upTo, revision), looked };
 }
 
-/** This is the only place where a watch reads values. */
 function eventOf(version: Version, previous: Version | null): Event {
   return create(event, {
     type: version.version === 0 ? "DELETE" : "PUT",

@@ -103,7 +103,10 @@ export function createClientWork({ msMax, sliceMs, nowMs, inNextTurn }: Turns): 
     }
   }
 
-  function later<Result>(waiting: Slice[], work: () => Done<Result> | null): Promise<Result> {
+  function later<Result>(
+    waiting: Slice[],
+    work: () => Done<Result | Promise<Result>> | null,
+  ): Promise<Result> {
     beginNextTurn();
     return new Promise((resolve, reject) => {
       waiting.push(() => {
@@ -128,11 +131,14 @@ export function createClientWork({ msMax, sliceMs, nowMs, inNextTurn }: Turns): 
   }
 
   function runSteps<Result>(steps: Steps<Result>): Result | Promise<Result> {
-    const slice = (): Done<Result> | null => {
+    const slice = (): Done<Result | Promise<Result>> | null => {
       const endMs = nowMs() + sliceMs;
       do {
         const next = steps.next();
         if (next.done === true) return { result: next.value };
+        // The rest starts again as new work, so that nobody waits behind the disk.
+        if (next.value instanceof Promise)
+          return { result: next.value.then(() => runSteps(steps)) };
       } while (nowMs() < endMs);
       return null;
     };

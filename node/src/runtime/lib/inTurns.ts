@@ -29,6 +29,10 @@ export function inTurns<Result>(
         done(next.value);
         return;
       }
+      if (next.value instanceof Promise) {
+        void next.value.then(() => setImmediate(goOn, 0));
+        return;
+      }
       if (typeof next.value === "number") tell?.(next.value);
       nowMs = performance.now();
     }

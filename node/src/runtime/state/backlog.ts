@@ -44,6 +44,16 @@ export function createBacklog({ read, onRead }: BacklogOptions): Backlog {
     setImmediate(catchUp, after);
   }
 
+  function* tryReading(snapshot: Snapshot): Steps<{ readonly error: unknown } | null> {
+    try {
+      if (yield* read(snapshot)) return null;
+      const why = `the snapshot at index ${snapshot.at.index} cannot be read: is it a later version's?`;
+      return { error: new Error(why) };
+    } catch (error) {
+      return { error };
+    }
+  }
+
   return {
     add(work) {
       if (waiting !== null) waiting.push(work);
@@ -56,18 +66,16 @@ export function createBacklog({ read, onRead }: BacklogOptions): Backlog {
       const after: Work[] = [];
       waiting = after;
       return new Promise((resolve, reject) => {
-        function take(isRead: boolean): void {
-          const { index } = snapshot.at;
-          if (!isRead) {
-            const why = `the snapshot at index ${index} cannot be read: is it a later version's?`;
-            reject(new Error(why));
+        function take(failure: { readonly error: unknown } | null): void {
+          if (failure !== null) {
+            reject(failure.error);
             return;
           }
           onRead(snapshot);
           resolve();
           catchUp(after);
         }
-        inTurns(read(snapshot), take, { isWanted: () => waiting === after, tell });
+        inTurns(tryReading(snapshot), take, { isWanted: () => waiting === after, tell });
       });
     },
     isEmpty: () => waiting === null,

@@ -2,18 +2,19 @@
  * Executes clients' requests on the active leader, for as long as one turn of the event loop allows.
  *
  * A request that takes longer, such as the deletion of a million keys, goes on in the next turn. Later requests wait
- * behind it, while reads and the members' messages do not.
+ * behind it, while reads and the members' messages do not. The same holds while a request waits for a value on the disk.
  */
 import type { CommandFault } from "../../commands/outcome.ts";
 import type { Proposed, StateMachine } from "../../commands/stateMachine.ts";
 import type { Place } from "../../commands/transaction.ts";
 import type { Propose, Ticket } from "../../consensus/input.ts";
 import type { Replica } from "../../consensus/state/replica.ts";
-import type { Steps } from "../../store/steps.ts";
+import { finish, type Steps } from "../../store/steps.ts";
 import type { ProposedRequests } from "../intake.ts";
 import { clientMsMax } from "../lib/clientWork.ts";
 
-export type PutBack = (commands: ProposedRequests["commands"]) => void;
+/** @param until the first command cannot go on before this resolves */
+export type PutBack = (commands: ProposedRequests["commands"], until: Promise<void> | null) => void;
 
 /** Called for a command that its caller may not execute. */
 export type OnDenied = (ticket: Ticket, fault: CommandFault) => void;
@@ -35,6 +36,8 @@ type Begun = {
   /** It moves when the core appends an entry of its own between two turns. */
   readonly place: { -readonly [Name in keyof Place]: Place[Name] };
   readonly steps: Steps<Proposed>;
+  /** Set until the value that the next step needs is loaded. */
+  loading: Promise<void> | null;
 };
 
 const nothing = new Uint8Array();
@@ -47,7 +50,7 @@ export function createExecutor(machine: StateMachine, turnMs = clientMsMax): Exe
     const former = paused;
     paused = null;
     if (former?.ticket !== ticket || former.place.term !== place.term) {
-      return { ticket, place, steps: machine.proposeInSteps(payload, place) };
+      return { ticket, place, steps: machine.proposeInSteps(payload, place), loading: null };
     }
     Object.assign(former.place, place);
     return former;
@@ -67,17 +70,31 @@ export function createExecutor(machine: StateMachine, turnMs = clientMsMax): Exe
       if (done > 0 && isOver()) break;
       const index = log.last.index + 1 + commands.length;
       const begun = begin(request, { index, term: leadership.term, timeMs: requests.wallMs });
-      let next = begun.steps.next();
-      while (next.done !== true && !isOver()) next = begun.steps.next();
-      if (next.done !== true) {
+      const proposed = putBack === undefined ? finish(begun.steps) : advance(begun, isOver);
+      if (proposed === null) {
         paused = begun;
         break;
       }
       done += 1;
-      if (next.value.payload === null) onDenied(request.ticket, next.value.fault);
-      else commands.push({ ticket: request.ticket, payload: next.value.payload });
+      if (proposed.payload === null) onDenied(request.ticket, proposed.fault);
+      else commands.push({ ticket: request.ticket, payload: proposed.payload });
     }
-    if (done < requests.commands.length) putBack?.(requests.commands.slice(done));
+    if (done < requests.commands.length)
+      putBack?.(requests.commands.slice(done), paused?.loading ?? null);
     return { ...requests, commands };
   };
+}
+
+/** @returns null if the turn is over, or the request has to wait for the disk */
+function advance(begun: Begun, isOver: () => boolean): Proposed | null {
+  while (begun.loading === null) {
+    const next = begun.steps.next();
+    if (next.done === true) return next.value;
+    if (next.value instanceof Promise) {
+      begun.loading = next.value.then(() => {
+        begun.loading = null;
+      });
+    } else if (isOver()) break;
+  }
+  return null;
 }

@@ -4,8 +4,6 @@ import { secretKey } from "../../../../node/src/commands/etcd/rights.ts";
 import { createApp } from "../../../../node/src/http/app.ts";
 import { giveTokenTo, identify } from "../../../../node/src/http/etcd/tokens.ts";
 import { CallError } from "../../../../node/src/runtime/calls/calls.ts";
-import { decodeStore } from "../../../../node/src/store/snapshot.ts";
-import { finish } from "../../../../node/src/store/steps.ts";
 import { loneStore } from "../../../support/loneStore.ts";
 import { fixture } from "../fixture.ts";
 import { base64, client, patience } from "./client.ts";
@@ -94,10 +92,9 @@ test("a copy of the store has the clients' keys, and nothing that makes one some
   const { ask, store, proven } = await withAnna();
   await ask("etcdserverpb.KV/Put", { key: base64("a"), value: base64("1") });
   await proven("root");
-  const { state } = await store.copy();
-  const copied = finish(decodeStore(state));
-  expect(copied?.data.newest.size).toBe(1);
-  expect(copied?.system.newest.size).toBe(0);
+  const [system, ...data] = (await store.copy()).listing.lists;
+  expect(data.flat().map(({ key }) => key)).toEqual(["a"]);
+  expect(system).toEqual([]);
 });
 
 test("a watch ends with the token by which it began", async () => {

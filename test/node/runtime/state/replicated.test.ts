@@ -1,3 +1,4 @@
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { expect, test } from "vitest";
 import type { Checkpoint } from "../../../../node/src/consensus/checkpoints/checkpoint.ts";
 import { emptyFrontier } from "../../../../node/src/consensus/checkpoints/merkle.ts";
@@ -211,9 +212,8 @@ test("after a large snapshot the next waits for as large a log, or five times th
   for (const entry of log.slice(4)) {
     commit([entry]);
     replicated.capture(2, ({ index }) => captured.push(index));
-    // A capture that has begun takes some turns.
-    await replicated.copy();
-    await replicated.copy();
+    // Each turn takes at least one step, and these snapshots have fewer.
+    for (let turns = 0; turns < 50; turns += 1) await nextTurn();
   }
   expect(captured).toEqual([5, 15, 17]);
 });

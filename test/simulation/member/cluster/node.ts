@@ -115,7 +115,7 @@ async function join(options: NodeOptions, nodeState: ReturnType<typeof newNodeSt
     aliases: [],
     answerMember: notModelled,
     url: "",
-    secretOf: notModelled,
+    secretOf: async () => "5e".repeat(32),
     shareWallet() {
       throw new Error("the simulation has no wallets");
     },

@@ -55,6 +55,10 @@ export function fstatSync(descriptor: Descriptor): { readonly size: number } {
   return { size: requireFile(descriptor).size };
 }
 
+export function statSync(path: string): { readonly size: number } | undefined {
+  return disk().files.get(path);
+}
+
 export function readdirSync(): string[] {
   return [...disk().files.keys()].map((path) => basename(path)).sort();
 }
@@ -143,7 +147,12 @@ export function inThreadPool<Result>(call: () => Result, done: Callback<Result>)
   });
 }
 
-export function open(path: string, flags: number, _mode: number, done: Callback<Descriptor>): void {
+export function open(
+  path: string,
+  flags: string | number,
+  _mode: number,
+  done: Callback<Descriptor>,
+): void {
   inThreadPool(() => openSync(path, flags), done);
 }
 
@@ -154,6 +163,11 @@ export function close(_descriptor: Descriptor, done: Callback<void>): void {
 export function write(...args: [Descriptor, Uint8Array, number, number, number, Callback<number>]) {
   const [descriptor, bytes, offset, length, position, done] = args;
   inThreadPool(() => writeSync(descriptor, bytes, offset, length, position), done);
+}
+
+export function read(...args: [Descriptor, Uint8Array, number, number, number, Callback<number>]) {
+  const [descriptor, target, offset, length, position, done] = args;
+  inThreadPool(() => readSync(descriptor, target, offset, length, position), done);
 }
 
 export function ftruncate(descriptor: Descriptor, size: number, done: Callback<void>): void {

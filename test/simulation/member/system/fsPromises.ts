@@ -1,7 +1,7 @@
 /** The part of `node:fs/promises` that the journal uses: it creates its directory, and syncs it. */
 import { promisify } from "node:util";
 import { systemError } from "./disk.ts";
-import { fsyncSync, inThreadPool, openSync } from "./fs.ts";
+import { disk, fsyncSync, inThreadPool, openSync } from "./fs.ts";
 
 const run = promisify(inThreadPool<void>);
 
@@ -15,6 +15,11 @@ export async function open(path: string, flags: number) {
 
 export async function stat() {
   return { isDirectory: () => true };
+}
+
+export async function statfs() {
+  const { capacityBytes } = disk();
+  return { bsize: 1, blocks: 0 * capacityBytes, bavail: 0 };
 }
 
 export async function mkdir(path: string): Promise<void> {

@@ -1,0 +1,87 @@
+/** Versions as etcd's `KeyValue`. A value that is in a file is read only when it is needed. */
+import { type Bytes, bytesOf, noBytes } from "../../store/bytes.ts";
+import type { Version } from "../../store/keyspace.ts";
+import type { Steps } from "../../store/steps.ts";
+import { StoredVersion, visitLoaded } from "../../store/storedValues.ts";
+import type { KeyValue } from "./schema.ts";
+
+/** Before it is encoded, call `readValues`, or send it as a long answer. Otherwise its getter blocks on the disk. */
+export class StoredKeyValue implements KeyValue {
+  readonly key: Bytes;
+  readonly create_revision: number;
+  readonly mod_revision: number;
+  readonly version: number;
+  readonly lease: bigint;
+  readonly stored: StoredVersion;
+  /** Set by `readValues`. */
+  loaded: Bytes | null = null;
+  /** Whether an encoder has taken the value. */
+  isTaken = false;
+
+  constructor(stored: StoredVersion) {
+    this.key = stored.key;
+    this.create_revision = stored.createRevision;
+    this.mod_revision = stored.modRevision;
+    this.version = stored.version;
+    this.lease = leaseIdOf(stored.lease);
+    this.stored = stored;
+  }
+
+  /** @throws ValueUnavailableError */
+  get value(): Bytes {
+    this.isTaken = true;
+    return this.loaded ?? this.stored.value;
+  }
+}
+
+export function keyValueOf(version: Version, keysOnly = false): KeyValue {
+  if (!keysOnly && version instanceof StoredVersion) return new StoredKeyValue(version);
+  const { key, createRevision, modRevision, lease } = version;
+  return {
+    key,
+    create_revision: createRevision,
+    mod_revision: modRevision,
+    version: version.version,
+    value: (keysOnly ? null : version.value) ?? noBytes,
+    lease: leaseIdOf(lease),
+  };
+}
+
+/** The length of the key and the value. Does not read the disk. */
+export function measureKeyValue(kv: KeyValue): number {
+  return kv.key.length + (kv instanceof StoredKeyValue ? kv.stored.valueBytes : kv.value.length);
+}
+
+export function isUnread(kv: KeyValue | null): kv is StoredKeyValue {
+  return kv instanceof StoredKeyValue && kv.loaded === null;
+}
+
+/** Reads all values into memory. For answers of a few MiB at most. @throws ValueUnavailableError */
+export function* readValues(kvs: readonly (KeyValue | null)[]): Steps<void> {
+  const unread = kvs.filter(isUnread);
+  if (unread.length === 0) return;
+  let next = 0;
+  yield* visitLoaded(
+    unread.map(({ stored }) => stored),
+    ({ value }) => {
+      const kv = unread[next];
+      if (kv !== undefined) kv.loaded = value;
+      next += 1;
+      return true;
+    },
+  );
+}
+
+/** @param lease 8 bytes, or empty */
+export function leaseIdOf(lease: Bytes): bigint {
+  let id = 0n;
+  for (let at = 0; at < lease.length; at += 1) id = (id << 8n) | BigInt(lease.charCodeAt(at));
+  return BigInt.asIntN(64, id);
+}
+
+export function leaseBytesOf(id: bigint): Bytes {
+  if (id === 0n) return bytesOf("");
+  const bits = BigInt.asUintN(64, id);
+  const bytes = Array.from({ length: 8 }, (_, at) => Number((bits >> BigInt(56 - 8 * at)) & 255n));
+  return bytesOf(String.fromCharCode(...bytes));
+}

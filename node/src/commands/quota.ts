@@ -1,0 +1,77 @@
+/**
+ * The store's two quotas: memory, for keys, hashes and short values; and the disk, for values in files. Only the keys
+ * that exist count. History may take more, and is compacted when room is short.
+ */
+import { firstRevision } from "../store/keyspace.ts";
+import { bytesOf, isTidy, type Store } from "../store/store.ts";
+import { clusterVersionIn, withManifests } from "./clusterVersion.ts";
+import { entryBytesMax } from "./limits.ts";
+
+export type Quota = {
+  /** Maximum memory for the store; unlimited if not given. */
+  readonly quotaBytes?: number;
+  /** Maximum size of the values in files; unlimited if not given. */
+  readonly diskQuotaBytes?: number;
+  /** Whether too few members have room on their disks, whatever fills them. */
+  readonly areDisksFull?: () => boolean;
+};
+
+/** `held` leaves out replaced versions and deletions. */
+export type Usage = { readonly all: number; readonly held: number; readonly quotaBytes: number };
+
+/** Minimum number of old revisions that can be read, and from which a watch can start. */
+const historyRevisions = 100_000;
+/** Older revisions are compacted after this many new ones. */
+const compactEvery = 10_000;
+const unlimited = Number.POSITIVE_INFINITY;
+
+/** Until snapshots are manifests, each has all values, and so they count as memory. */
+export function measureMemory(store: Store, { quotaBytes = unlimited }: Quota): Usage {
+  const { all, held } = bytesOf(store);
+  const { fileBytes, historyFileBytes } = store.data;
+  if (fileBytes === 0 || clusterVersionIn(store) >= withManifests) return { all, held, quotaBytes };
+  return { all: all + fileBytes, held: held + fileBytes - historyFileBytes, quotaBytes };
+}
+
+export function measureDisk({ data }: Store, { diskQuotaBytes = unlimited }: Quota): Usage {
+  const { fileBytes, historyFileBytes } = data;
+  return { all: fileBytes, held: fileBytes - historyFileBytes, quotaBytes: diskQuotaBytes };
+}
+
+/** Whether puts of clients' keys are refused. */
+export function isFull(store: Store, quota: Quota): boolean {
+  if (quota.areDisksFull?.() === true && !needsNextRevision(store)) return true;
+  return isExceeded(measureMemory(store, quota)) || isExceeded(measureDisk(store, quota));
+}
+
+function isExceeded({ held, quotaBytes }: Usage): boolean {
+  return held > quotaBytes;
+}
+
+/**
+ * The values that the newest revision has deleted cannot be compacted until another revision follows. If they are what
+ * fills the disks, one more put must pass. No put can replace that many bytes, so the next one is refused again.
+ */
+function needsNextRevision(store: Store): boolean {
+  const { historyFileBytes, revision } = store.data;
+  return historyFileBytes > entryBytesMax && store.compacted === revision && isTidy(store);
+}
+
+/**
+ * The revision up to which the history is compacted. Old revisions are compacted at intervals. When the store is nearly
+ * full, and much of that is history, half of them are.
+ */
+export function findCompaction(store: Store, quota: Quota, compacted: number): number {
+  const { revision, historyFileBytes } = store.data;
+  const kept = revision - Math.max(compacted, firstRevision);
+  if (kept > historyRevisions + compactEvery) return revision - historyRevisions;
+  const isWorthIt =
+    isCrowded(measureMemory(store, quota)) ||
+    isCrowded(measureDisk(store, quota)) ||
+    (historyFileBytes > entryBytesMax && quota.areDisksFull?.() === true);
+  return isWorthIt && isTidy(store) ? revision - Math.floor(kept / 2) : compacted;
+}
+
+function isCrowded({ all, held, quotaBytes }: Usage): boolean {
+  return quotaBytes - all < quotaBytes / 4 && all - held > quotaBytes / 8;
+}

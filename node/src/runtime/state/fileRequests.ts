@@ -1,0 +1,159 @@
+/**
+ * What members ask each other about the store's files. These are service messages: earlier releases answer that they
+ * have no such service. A request begins with its kind (1 byte):
+ *
+ * 1. a piece of a file: name, offset (6), length (4), hash. The response is 1 and the bytes, or 0.
+ * 2. values: for each its key and mod revision (6). The response has salt ‖ value for each, or an empty text.
+ * 3. whether the disk has room. The response is 1 or 0.
+ *
+ * Texts follow their length (4).
+ */
+import type { Boot } from "../../consensus/state/ids.ts";
+import { bytesOf } from "../../store/bytes.ts";
+import {
+  isReadWhole,
+  type Reader,
+  reader,
+  readNumber,
+  readText,
+  type Writer,
+  writeBytes,
+  writeNumber,
+  writer,
+  writeText,
+  writtenSoFar,
+} from "../../store/codec.ts";
+import { findVersion, type Keyspace, type Version } from "../../store/keyspace.ts";
+import { StoredVersion } from "../../store/storedValues.ts";
+import type { Peers } from "../ports.ts";
+import type { FetchPiece, FetchValues, StoreFiles } from "./storeFiles.ts";
+
+/** The node answers messages for this name itself. */
+export const filesService = "dstack-cluster-files";
+
+const kinds = { piece: 1, values: 2, room: 3 } as const;
+/** Keys are as long as values may be, so their total is limited too. */
+const keyBytesMax = 65_536;
+const pieceMsMax = 10_000;
+/** A client may wait for the value, and the next member must be asked in time. */
+const valuesMsMax = 2_000;
+const roomMsMax = 1_000;
+
+/** @throws Error if the request is malformed */
+export async function answerFileRequest(
+  payload: Uint8Array,
+  { files, data }: { readonly files: StoreFiles; readonly data: Keyspace },
+): Promise<Uint8Array> {
+  const from = reader(payload);
+  const kind = readNumber(from, 1);
+  if (kind === kinds.room) return Uint8Array.of((await files.hasRoom()) ? 1 : 0);
+  if (kind === kinds.values) return answerValues(readWanted(from, data), files);
+  const name = readText(from);
+  const [offset, length, hash] = [readNumber(from, 6), readNumber(from, 4), readText(from)];
+  if (kind !== kinds.piece || !isReadWhole(from)) throw new Error("expected a request for files");
+  const piece = await files.readPiece({ name, offset, length, hash });
+  return piece === null ? Uint8Array.of(0) : Buffer.concat([Uint8Array.of(1), piece]);
+}
+
+function readWanted(from: Reader, data: Keyspace): (Version | null)[] {
+  const wanted: (Version | null)[] = [];
+  while (!from.failed && !isReadWhole(from)) {
+    wanted.push(findVersion(data, bytesOf(readText(from)), readNumber(from, 6)));
+  }
+  if (from.failed) throw new Error("expected a request for values");
+  return wanted;
+}
+
+async function answerValues(wanted: readonly (Version | null)[], files: StoreFiles) {
+  const read = new Map<Version, Uint8Array>();
+  const stored = wanted.filter((version) => version instanceof StoredVersion);
+  await files.readValues(stored, (version, bytes) => read.set(version, Uint8Array.from(bytes)));
+  const to = writer();
+  for (const version of wanted) {
+    if (version instanceof StoredVersion) {
+      const bytes = read.get(version) ?? new Uint8Array();
+      writeNumber(to, bytes.length, 4);
+      writeBytes(to, bytes);
+    } else writeText(to, (version?.salt ?? "") + (version?.value ?? ""));
+  }
+  return writtenSoFar(to);
+}
+
+export type FileClient = {
+  fetchPieceFrom(member: Boot): FetchPiece;
+  readonly fetchValues: FetchValues;
+  /** @returns null if the member does not answer */
+  hasRoom(member: Boot): Promise<boolean | null>;
+};
+
+/** @param others the members that are connected */
+export function createFileClient(
+  peers: () => Peers | null,
+  others: () => readonly Boot[],
+): FileClient {
+  async function ask(member: Boot, request: Writer, msMax: number): Promise<Uint8Array | null> {
+    const payload = writtenSoFar(request);
+    const response = await peers()
+      ?.request(member, { kind: "service", service: filesService, payload }, msMax)
+      .catch(() => null);
+    return response?.kind === "service" ? response.answer : null;
+  }
+
+  /** @returns the versions that this member has not supplied */
+  async function askForValues(member: Boot, ...[versions, take]: Parameters<FetchValues>) {
+    const missing: StoredVersion[] = [];
+    for (let next = 0; next < versions.length; ) {
+      const { request, asked } = encodeWanted(versions.slice(next));
+      const answer = await ask(member, request, valuesMsMax);
+      if (answer === null) return [...missing, ...versions.slice(next)];
+      const from = reader(answer);
+      for (const version of asked) {
+        const length = readNumber(from, 4);
+        from.at += length;
+        if (!take(version, answer.subarray(from.at - length, from.at))) missing.push(version);
+      }
+      next += asked.length;
+    }
+    return missing;
+  }
+
+  return {
+    fetchPieceFrom:
+      (member) =>
+      async ({ name, offset, length, hash }) => {
+        const request = beginRequest("piece");
+        writeText(request, name);
+        writeNumber(request, offset, 6);
+        writeNumber(request, length, 4);
+        writeText(request, hash);
+        const answer = await ask(member, request, pieceMsMax);
+        return answer?.[0] === 1 ? answer.subarray(1) : null;
+      },
+    async fetchValues(versions, take) {
+      let missing = versions;
+      for (const member of others()) missing = await askForValues(member, missing, take);
+    },
+    async hasRoom(member) {
+      const answer = await ask(member, beginRequest("room"), roomMsMax);
+      return answer === null ? null : answer[0] === 1;
+    },
+  };
+}
+
+function beginRequest(kind: keyof typeof kinds): Writer {
+  const request = writer();
+  writeNumber(request, kinds[kind], 1);
+  return request;
+}
+
+function encodeWanted(versions: readonly StoredVersion[]) {
+  const request = beginRequest("values");
+  const asked: StoredVersion[] = [];
+  for (const version of versions) {
+    if (asked.length > 0 && request.length + version.key.length > keyBytesMax) break;
+    writeText(request, version.key);
+    writeNumber(request, version.modRevision, 6);
+    asked.push(version);
+  }
+  return { request, asked };
+}

@@ -1,0 +1,72 @@
+/** Connects a member to the store's files on its own disk, and to those of the other members. */
+import type { FilesFetched } from "../../consensus/input.ts";
+import type { Boot } from "../../consensus/state/ids.ts";
+import { validBoot } from "../../consensus/state/membership.ts";
+import type { Replica } from "../../consensus/state/replica.ts";
+import type { AnyService } from "../../framework/anyService.ts";
+import { keysOfServices } from "../../framework/command.ts";
+import type { Journal, Log, Peers } from "../ports.ts";
+import { createDiskRoom, type DiskRoom } from "./diskRoom.ts";
+import { createFileClient } from "./fileRequests.ts";
+import { createSnapshotFetcher, type SnapshotFetcher } from "./snapshotFetcher.ts";
+import type { StoreFiles } from "./storeFiles.ts";
+
+export type MemberFilesOptions = {
+  readonly journal: Pick<Journal, "openStoreFiles">;
+  /** 32 bytes as hex, the same on every member. */
+  readonly secretOf: (path: string) => Promise<string>;
+  readonly services: readonly AnyService[];
+  readonly log: Log;
+  readonly replica: () => Replica;
+  readonly peers: () => Peers | null;
+  readonly report: (fetched: FilesFetched) => void;
+  readonly onDefect: (error: unknown) => void;
+};
+
+export type MemberFiles = {
+  readonly files: StoreFiles;
+  readonly fetcher: SnapshotFetcher;
+  readonly diskRoom: DiskRoom;
+};
+
+/** Services get their secrets below `service/`, so none can derive this one. */
+const sealKeyPath = "snapshot/seal";
+
+export async function openMemberFiles(options: MemberFilesOptions): Promise<MemberFiles> {
+  const { replica, peers, log } = options;
+  const client = createFileClient(peers, () => listReachable(replica()));
+  const files = options.journal.openStoreFiles({
+    sealKey: Buffer.from(await options.secretOf(sealKeyPath), "hex"),
+    resident: keysOfServices(options.services),
+    fetchValues: client.fetchValues,
+  });
+  return {
+    files,
+    fetcher: createSnapshotFetcher({ ...options, files, client }),
+    diskRoom: createDiskRoom({
+      others: () => listOtherMembers(replica()),
+      hasOwnRoom: files.hasRoom,
+      hasRoom: client.hasRoom,
+      nowMs: () => performance.now(),
+      log,
+    }),
+  };
+}
+
+/** Boots that answer come first. Any of them may supply a value, as its hash is known. */
+function listReachable({ peers }: Replica): Boot[] {
+  return [...peers.values()]
+    .filter(({ connected }) => connected)
+    .sort((a, b) => Number(b.answers) - Number(a.answers))
+    .map(({ boot }) => boot);
+}
+
+function listOtherMembers({ view, membership, setup }: Replica): Boot[] {
+  if (view === null) return [];
+  return view.roster.members
+    .filter(({ id }) => id !== setup.self.member)
+    .map(({ id, bootKey }) => ({
+      member: id,
+      bootKey: validBoot(membership, view.roster, id) ?? bootKey,
+    }));
+}

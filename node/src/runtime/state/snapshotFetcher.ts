@@ -1,0 +1,69 @@
+/** Fetches the files of the snapshot that the leader offered last, and reports the outcome to the core. */
+import type { FetchFiles } from "../../consensus/effect.ts";
+import type { FilesFetched } from "../../consensus/input.ts";
+import type { FileClient } from "./fileRequests.ts";
+import type { FetchPiece, StoreFiles } from "./storeFiles.ts";
+
+export type SnapshotFetcherOptions = {
+  readonly files: Pick<StoreFiles, "fetch">;
+  readonly client: Pick<FileClient, "fetchPieceFrom">;
+  readonly report: (fetched: FilesFetched) => void;
+  readonly onDefect: (error: unknown) => void;
+};
+
+export type SnapshotFetcher = {
+  /** A newer offer ends the fetching of an older one. What has arrived is kept. */
+  fetch(offer: FetchFiles): void;
+  /** Resolves once no file is being written. */
+  stop(): Promise<void>;
+};
+
+export function createSnapshotFetcher(options: SnapshotFetcherOptions): SnapshotFetcher {
+  const { files, client, report, onDefect } = options;
+  let wanted: FetchFiles | null = null;
+  let working: Promise<void> | null = null;
+  let isStopped = false;
+  /** Each ends the wait for one piece. */
+  const waiting = new Set<(piece: null) => void>();
+
+  function fetchPiecesOf(offer: FetchFiles): FetchPiece {
+    const fetchPiece = client.fetchPieceFrom(offer.from);
+    return async (request) => {
+      if (wanted !== offer) return null;
+      const { promise, resolve } = Promise.withResolvers<null>();
+      waiting.add(resolve);
+      const piece = await Promise.race([fetchPiece(request), promise]);
+      waiting.delete(resolve);
+      return piece;
+    };
+  }
+
+  async function work(): Promise<void> {
+    for (let offer = wanted; offer !== null; offer = wanted) {
+      const isWhole = await files.fetch(offer, fetchPiecesOf(offer));
+      if (wanted !== offer) continue;
+      wanted = null;
+      report({ kind: "files-fetched", state: offer.state, isWhole });
+    }
+    working = null;
+  }
+
+  /** A former leader may never answer, so its pieces are not waited for. */
+  function want(offer: FetchFiles | null): void {
+    wanted = offer;
+    for (const giveUp of waiting) giveUp(null);
+  }
+
+  return {
+    fetch(offer) {
+      if (isStopped || wanted?.state === offer.state) return;
+      want(offer);
+      working ??= work().catch(onDefect);
+    },
+    async stop() {
+      isStopped = true;
+      want(null);
+      await working;
+    },
+  };
+}

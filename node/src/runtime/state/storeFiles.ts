@@ -1,0 +1,86 @@
+/** The runtime's interface to the files that hold the store: its values, and the index that snapshots name. */
+import type { Position } from "../../consensus/state/log.ts";
+import type { Snapshot } from "../../consensus/state/snapshot.ts";
+import type { Interval } from "../../store/bytes.ts";
+import type { Steps } from "../../store/steps.ts";
+import type { Moment, Store } from "../../store/store.ts";
+import type { StoredVersion, ValueWriter } from "../../store/storedValues.ts";
+
+/**
+ * Asks the other members for values, one member after another.
+ *
+ * @param take gets salt ‖ value, and returns whether they match the version's hash
+ */
+export type FetchValues = (
+  versions: readonly StoredVersion[],
+  take: (version: StoredVersion, bytes: Uint8Array) => boolean,
+) => Promise<void>;
+
+export type PieceRequest = {
+  readonly name: string;
+  readonly offset: number;
+  readonly length: number;
+  /** For a piece of the index, its SHA-256 in base64; otherwise empty. */
+  readonly hash: string;
+};
+
+/** @returns null if the member is unreachable, or no longer has the file */
+export type FetchPiece = (request: PieceRequest) => Promise<Uint8Array | null>;
+
+export type StoreFilesOptions = {
+  /** The same on all members, and known only to their enclaves. */
+  readonly sealKey: Uint8Array;
+  /** Keys whose values stay in memory, because the code that reads them cannot wait for the disk. */
+  readonly resident: readonly Interval[];
+  readonly fetchValues: FetchValues;
+};
+
+export type StoreFiles = {
+  readonly values: ValueWriter;
+  /**
+   * Writes the index of the store as of one moment. It must not be compacted meanwhile.
+   *
+   * @returns the sealed manifest, once all its files are durable; null if the disk refused them
+   */
+  write(store: Store, at: Moment, position: Position): Steps<Uint8Array | null>;
+  /** The approximate size of the index file that `write` would write now, beyond the latest changes. */
+  estimateWriteBytes(store: Store, at: Moment): number;
+  /** Whether a snapshot should be taken at once, to free files or to replace a damaged index. */
+  wantsSnapshot(): boolean;
+  /**
+   * Reads a snapshot's store. Call `noteRestored` when it has replaced the former one.
+   *
+   * @param decodeOlder reads a state that is not a manifest
+   * @throws StorageError storage.unsealed, storage.unusable
+   */
+  read(
+    snapshot: Pick<Snapshot, "at" | "state">,
+    decodeOlder: Steps<Store | null>,
+  ): Steps<Store | null>;
+  noteRestored(): void;
+  /** Starts the cleaning and checking that are due. Call it several times a second while the store is up to date. */
+  maintain(store: Store): void;
+  /**
+   * Fetches the files of another member's snapshot, except for what is here already. One call at a time.
+   *
+   * @returns whether all of them are durable here
+   */
+  fetch(snapshot: Pick<Snapshot, "at" | "state">, from: FetchPiece): Promise<boolean>;
+  /** Answers another member's `fetch`. */
+  readPiece: FetchPiece;
+  /** Answers another member's `fetchValues`. Damaged values are left out. */
+  readValues(
+    versions: readonly StoredVersion[],
+    take: (version: StoredVersion, bytes: Uint8Array) => void,
+  ): Promise<unknown>;
+  /** Whether the disk has room for more keys, beyond a reserve for the log, the index and cleaning. */
+  hasRoom(): Promise<boolean>;
+  usage(): FileUsage;
+};
+
+export type FileUsage = {
+  /** The size of the files of values and of the index that the store uses. */
+  readonly bytes: number;
+  /** The number of values that are damaged here, and that no member has supplied. */
+  readonly unavailableValues: number;
+};

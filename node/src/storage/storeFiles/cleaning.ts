@@ -1,0 +1,86 @@
+/**
+ * Frees the room of values that were compacted. A round moves what is left in the emptiest files to the current one.
+ * The next snapshot then writes the whole index, and once that is durable the old files are deleted.
+ *
+ * A round begins when the files are 1.5 times as large as the values that are kept, and moves at most a fifth of these.
+ * So the files stay below twice their size.
+ */
+import { type Keyspace, visitVersions } from "../../store/keyspace.ts";
+import { type Steps, waitFor } from "../../store/steps.ts";
+import { batchesOf, fileBytesOf, StoredVersion } from "../../store/storedValues.ts";
+import type { ValueFiles } from "./valueFiles.ts";
+import { type OpenValueFile, openFileOf } from "./valueReader.ts";
+
+/** Less is not worth a snapshot. */
+const wasteBytesMin = 16_777_216;
+const batchBytes = 1_048_576;
+const keptShareMax = 2 / 3;
+const movedShareMax = 1 / 5;
+
+export function isCleaningDue(files: readonly OpenValueFile[], { fileBytes }: Keyspace): boolean {
+  const allBytes = files.reduce((sum, { bytes }) => sum + bytes, 0);
+  return allBytes - fileBytes > wasteBytesMin && fileBytes < allBytes * keptShareMax;
+}
+
+export type CleaningOptions = {
+  readonly values: ValueFiles;
+  /** The files that the store uses. */
+  readonly files: readonly OpenValueFile[];
+  /** The free room on the disk that moved values may take. */
+  readonly roomBytes: number;
+};
+
+/** @returns the files that the keyspace no longer refers to */
+export function* clean(data: Keyspace, options: CleaningOptions): Steps<OpenValueFile[]> {
+  const { values, files, roomBytes } = options;
+  values.appender.endFile();
+  const byFile = yield* groupByFile(data);
+  const candidates = files
+    .map((file) => ({ file, ...(byFile.get(file) ?? { versions: [], bytes: 0 }) }))
+    .filter(({ file, bytes }) => bytes < file.bytes * keptShareMax)
+    .sort((a, b) => a.bytes / a.file.bytes - b.bytes / b.file.bytes);
+  byFile.clear();
+  const emptied: OpenValueFile[] = [];
+  let movedBytes = 0;
+  for (const { file, versions, bytes } of candidates) {
+    const isEnough = movedBytes > 0 && movedBytes + bytes > data.fileBytes * movedShareMax;
+    if (isEnough || (bytes > 0 && movedBytes + bytes > roomBytes)) break;
+    if (!(yield* moveAll(versions, values))) continue;
+    emptied.push(file);
+    movedBytes += bytes;
+  }
+  return emptied;
+}
+
+/** @returns false if a value is unavailable, so that its file has to stay */
+function* moveAll(versions: StoredVersion[], values: ValueFiles): Steps<boolean> {
+  let isEmptied = true;
+  for (const batch of batchesInFileOrder(versions)) {
+    const lost = yield* waitFor(values.reader.readAll(batch, values.move));
+    isEmptied &&= lost.length === 0;
+    yield values.appender.drained() ?? undefined;
+  }
+  return isEmptied;
+}
+
+/** @param versions those of one file */
+export function batchesInFileOrder(versions: StoredVersion[]): StoredVersion[][] {
+  return batchesOf(
+    versions.sort((a, b) => a.offset - b.offset),
+    batchBytes,
+  );
+}
+
+type InFile = { readonly versions: StoredVersion[]; bytes: number };
+
+/** Finds all versions that were in files at the start, and are still kept. */
+export function* groupByFile(data: Keyspace): Steps<Map<OpenValueFile, InFile>> {
+  const byFile = new Map<OpenValueFile, InFile>();
+  yield* visitVersions(data, (version) => {
+    if (!(version instanceof StoredVersion)) return;
+    const inFile = byFile.get(openFileOf(version)) ?? { versions: [], bytes: 0 };
+    if (inFile.versions.push(version) === 1) byFile.set(openFileOf(version), inFile);
+    inFile.bytes += fileBytesOf(version);
+  });
+  return byFile;
+}

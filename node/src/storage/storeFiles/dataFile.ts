@@ -1,0 +1,105 @@
+/**
+ * A file of values or of the index. It is written once, from start to end, by one boot of one member. Its name is
+ * random, so a copy at another member has the same name and the same bytes, though perhaps not all of them yet.
+ */
+import { randomBytes } from "node:crypto";
+import { closeSync, open, openSync, read, readdirSync, readSync } from "node:fs";
+import { join } from "node:path";
+import { promisify } from "node:util";
+import type { Disk } from "../disk.ts";
+import { isSystemError } from "../faults.ts";
+
+export const dataFileName = /^[0-9a-f]{24}\.(values|index)$/;
+
+export function drawName(kind: "values" | "index"): string {
+  return `${randomBytes(12).toString("hex")}.${kind}`;
+}
+
+export function listDataFiles(directory: string): string[] {
+  return readdirSync(directory).filter((name) => dataFileName.test(name));
+}
+
+const openFile = promisify(open);
+
+/** Reads one file, and keeps it open. Bytes that cannot be read are left out, and readers notice by their hashes. */
+export class FileReader {
+  readonly path: string;
+  #descriptor: number | null = null;
+  #readsUnderWay = 0;
+  /** Descriptors that are closed when no read uses them any more. */
+  readonly #stale: number[] = [];
+
+  constructor(directory: string, name: string) {
+    this.path = join(directory, name);
+  }
+
+  /** @returns fewer bytes if the file is shorter, is missing or cannot be read */
+  async read(offset: number, length: number): Promise<Buffer> {
+    const bytes = Buffer.allocUnsafe(length);
+    this.#readsUnderWay += 1;
+    try {
+      const descriptor = this.#descriptor ?? this.#adopt(await openFile(this.path, "r", 0o600));
+      return bytes.subarray(0, await readInto(descriptor, bytes, offset));
+    } catch (error) {
+      if (!isSystemError(error)) throw error;
+      return bytes.subarray(0, 0);
+    } finally {
+      this.#readsUnderWay -= 1;
+      this.#closeStale();
+    }
+  }
+
+  /** The same, blocking the event loop. */
+  readNow(offset: number, length: number): Buffer {
+    const bytes = Buffer.allocUnsafe(length);
+    try {
+      const descriptor = this.#descriptor ?? this.#adopt(openSync(this.path, "r"));
+      return bytes.subarray(0, readSync(descriptor, bytes, 0, length, offset));
+    } catch (error) {
+      if (!isSystemError(error)) throw error;
+      return bytes.subarray(0, 0);
+    }
+  }
+
+  /** A later read opens the file again. */
+  close(): void {
+    if (this.#descriptor !== null) this.#stale.push(this.#descriptor);
+    this.#descriptor = null;
+    this.#closeStale();
+  }
+
+  /** Several reads may have opened the file at once. */
+  #adopt(descriptor: number): number {
+    if (this.#descriptor === null) this.#descriptor = descriptor;
+    else this.#stale.push(descriptor);
+    return descriptor;
+  }
+
+  #closeStale(): void {
+    if (this.#readsUnderWay > 0) return;
+    for (const descriptor of this.#stale.splice(0)) closeSync(descriptor);
+  }
+}
+
+function readInto(descriptor: number, bytes: Buffer, offset: number): Promise<number> {
+  return new Promise((resolve, reject) => {
+    read(descriptor, bytes, 0, bytes.length, offset, (error, taken) => {
+      if (error === null) resolve(taken);
+      else reject(error);
+    });
+  });
+}
+
+/** Opens a file for as long as `write` takes. */
+export async function writeInto(
+  disk: Disk,
+  path: string,
+  write: (at: (bytes: Uint8Array, offset: number) => Promise<void>) => Promise<void>,
+): Promise<void> {
+  const file = await disk.open(path, "keep");
+  try {
+    await write((bytes, offset) => file.write(bytes, offset));
+  } finally {
+    await file.close();
+  }
+}

@@ -1,0 +1,104 @@
+/**
+ * Fetches the files that another member's manifest names, piece by piece. Each piece is durable before the next one is
+ * written, so after an interruption or a restart a file goes on from its length. A later manifest shares most files with
+ * an earlier one, and only the rest is fetched.
+ *
+ * The index is checked here. Values are checked against it after it has been read (maintenance.ts).
+ */
+import { statSync } from "node:fs";
+import { join } from "node:path";
+import type { FetchPiece, PieceRequest } from "../../runtime/state/storeFiles.ts";
+import type { Disk } from "../disk.ts";
+import { FileReader, writeInto } from "./dataFile.ts";
+import { type IndexFile, listPieces, type Manifest } from "./manifest.ts";
+import { isPiece } from "./readIndex.ts";
+
+export type FetchFilesOptions = {
+  readonly directory: string;
+  readonly disk: Disk;
+  readonly from: FetchPiece;
+  readonly onFetched: (bytes: number) => void;
+};
+
+const pieceBytes = 1_048_576;
+/** The channel also carries heartbeats, which wait behind these pieces. */
+const filesAtOnce = 3;
+
+/** @returns whether all files are whole @throws the error of a write */
+export async function fetchFiles(manifest: Manifest, options: FetchFilesOptions): Promise<boolean> {
+  // The index comes last, as it is the part that a later snapshot replaces.
+  const jobs = [
+    ...manifest.values.map((file) => () => fetchPieces(findMissingValues(file, options), options)),
+    ...manifest.index.map(
+      (file) => async () => fetchPieces(await findMissingIndex(file, options), options),
+    ),
+  ];
+  let isWhole = true;
+  async function work(): Promise<void> {
+    for (let job = jobs.shift(); job !== undefined && isWhole; job = jobs.shift()) {
+      let isFetched = false;
+      try {
+        isFetched = await job();
+      } finally {
+        isWhole &&= isFetched;
+      }
+    }
+  }
+  // Wait for all, so that no write is under way when the next attempt begins.
+  for (const ended of await Promise.allSettled(Array.from({ length: filesAtOnce }, work))) {
+    if (ended.status === "rejected") throw ended.reason;
+  }
+  return isWhole;
+}
+
+type Wanted = PieceRequest & { readonly accepts: (bytes: Uint8Array) => boolean };
+
+function findMissingValues(
+  { name, bytes }: Manifest["values"][number],
+  { directory }: FetchFilesOptions,
+): Wanted[] {
+  const wanted: Wanted[] = [];
+  const size = statSync(join(directory, name), { throwIfNoEntry: false })?.size ?? 0;
+  for (let offset = size; offset < bytes; offset += pieceBytes) {
+    const length = Math.min(pieceBytes, bytes - offset);
+    wanted.push({ name, offset, length, hash: "", accepts: (got) => got.length === length });
+  }
+  return wanted;
+}
+
+async function findMissingIndex(file: IndexFile, { directory }: FetchFilesOptions) {
+  const wanted: Wanted[] = [];
+  const content = new FileReader(directory, file.name);
+  for (const piece of listPieces(file)) {
+    const { offset, length, hash } = piece;
+    const accepts = (bytes: Uint8Array) => isPiece(piece, bytes);
+    if (accepts(await content.read(offset, length))) continue;
+    wanted.push({ name: file.name, offset, length, hash, accepts });
+  }
+  content.close();
+  return wanted;
+}
+
+/** @param wanted pieces of one file */
+async function fetchPieces(
+  wanted: readonly Wanted[],
+  options: FetchFilesOptions,
+): Promise<boolean> {
+  const { directory, disk, from, onFetched } = options;
+  const [first] = wanted;
+  if (first === undefined) return true;
+  let written = 0;
+  await writeInto(disk, join(directory, first.name), async (write) => {
+    let coming = from(first);
+    for (const piece of wanted) {
+      const bytes = await coming;
+      if (bytes === null || !piece.accepts(bytes)) return;
+      const next = wanted[written + 1];
+      if (next !== undefined) coming = from(next);
+      await write(bytes, piece.offset);
+      onFetched(bytes.length);
+      written += 1;
+    }
+  });
+  return written === wanted.length;
+}

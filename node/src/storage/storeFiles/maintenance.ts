@@ -1,0 +1,102 @@
+/**
+ * The background work on the files of values: cleaning, a check of all values after each start and each snapshot from
+ * another member, and further attempts to fetch values that no member has supplied.
+ *
+ * The check finds damage before a client does, and before the other members lose their copies.
+ */
+import { setTimeout as pause } from "node:timers/promises";
+import { inTurns } from "../../runtime/lib/inTurns.ts";
+import type { Log } from "../../runtime/ports.ts";
+import { findVersion, type Keyspace } from "../../store/keyspace.ts";
+import { type Steps, waitFor } from "../../store/steps.ts";
+import { batchesOf, type StoredVersion } from "../../store/storedValues.ts";
+import { batchesInFileOrder, clean, groupByFile, isCleaningDue } from "./cleaning.ts";
+import type { Retention } from "./retention.ts";
+import type { ValueFiles } from "./valueFiles.ts";
+
+export type Maintenance = {
+  /** @param mayClean false while the files of the last round still wait for a snapshot */
+  run(data: Keyspace, mayClean: boolean): void;
+  /** Has all values checked at the next opportunity, unless a check is under way. */
+  requestCheck(): void;
+  /** Ends the work under way, because the store is replaced or the node stops. */
+  cancel(): void;
+};
+
+export type MaintenanceOptions = {
+  readonly values: ValueFiles;
+  readonly retention: Pick<Retention, "inUse" | "retire">;
+  /** The values that could not be repaired. */
+  readonly unavailable: Set<StoredVersion>;
+  readonly readFreeBytes: () => Promise<number>;
+  readonly onCleaned: () => void;
+  readonly log: Pick<Log, "debug">;
+};
+
+/** After each batch of 1 MiB, so that the check reads at most 100 MB a second. */
+const checkPauseMs = 10;
+const retryMs = 5_000;
+const retriedBytesMax = 1_048_576;
+
+export function createMaintenance(options: MaintenanceOptions): Maintenance {
+  const { values, retention, unavailable, log } = options;
+  const tasks = new Map<string, Steps<void>>();
+  let isCheckDue = false;
+  const listFiles = () => [...retention.inUse()].flatMap((name) => values.find(name) ?? []);
+  const rest = (ms: number) => pause(ms, undefined, { ref: false });
+
+  function start(name: string, steps: Steps<void>): void {
+    if (tasks.has(name)) return;
+    tasks.set(name, steps);
+    inTurns(steps, () => tasks.delete(name), { isWanted: () => tasks.get(name) === steps });
+  }
+
+  function* cleanOnce(data: Keyspace): Steps<void> {
+    const roomBytes = (yield* waitFor(options.readFreeBytes())) / 2;
+    const emptied = yield* clean(data, { values, files: listFiles(), roomBytes });
+    for (const { name } of emptied) retention.retire(name);
+    if (emptied.length > 0) options.onCleaned();
+    else yield rest(retryMs);
+  }
+
+  function* checkAll(data: Keyspace): Steps<void> {
+    const byFile = yield* groupByFile(data);
+    for (const [file, { versions }] of byFile) {
+      for (const batch of batchesInFileOrder(versions)) {
+        const kept = batch.filter((version) => version.file === file && isKept(data, version));
+        yield* waitFor(values.reader.readAll(kept, ignore));
+        yield rest(checkPauseMs);
+      }
+      byFile.delete(file);
+    }
+    isCheckDue = false;
+    log.debug({ unavailable: unavailable.size }, "all values on the disk are checked");
+  }
+
+  function* retryUnavailable(data: Keyspace): Steps<void> {
+    yield rest(retryMs);
+    for (const batch of batchesOf([...unavailable], retriedBytesMax)) {
+      for (const version of batch) if (!isKept(data, version)) unavailable.delete(version);
+      const wanted = batch.filter((version) => unavailable.has(version));
+      yield* waitFor(values.reader.readAll(wanted, (version) => unavailable.delete(version)));
+    }
+  }
+
+  return {
+    run(data, mayClean) {
+      if (isCheckDue) start("check", checkAll(data));
+      if (unavailable.size > 0) start("retry", retryUnavailable(data));
+      if (mayClean && isCleaningDue(listFiles(), data)) start("clean", cleanOnce(data));
+    },
+    requestCheck() {
+      isCheckDue = true;
+    },
+    cancel: () => tasks.clear(),
+  };
+}
+
+function isKept(data: Keyspace, version: StoredVersion): boolean {
+  return findVersion(data, version.key, version.modRevision) === version;
+}
+
+const ignore = (): void => undefined;

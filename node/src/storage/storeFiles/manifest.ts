@@ -1,0 +1,92 @@
+/**
+ * State 3: a snapshot's state as a small manifest of files.
+ *
+ * Layout: version 3 (1 byte); the seal (32); JSON. The seal is the HMAC-SHA-256, under a key that only the members'
+ * enclaves have, of the snapshot's position in the log and the JSON. The manifest has the hash of each piece of the
+ * index, and the index has the hash of each value. So the seal covers the whole state, with its history.
+ */
+import { createHmac, timingSafeEqual } from "node:crypto";
+import { z } from "zod";
+import type { Position } from "../../consensus/state/log.ts";
+import { isManifest, manifestVersion } from "../../store/snapshot.ts";
+import { dataFileName } from "./dataFile.ts";
+
+const whole = z.int().nonnegative();
+const name = z.string().regex(dataFileName);
+/** More than a piece with the largest record. */
+export const pieceBytesMax = 16_777_216;
+
+/**
+ * `system`: the cluster's own keys. `keys`: the clients' keys where their history begins. `changes`: their later
+ * versions, in order.
+ */
+const pieceKind = z.enum(["system", "keys", "changes"]);
+const manifestShape = z.object({
+  at: z.object({ data: whole, system: whole, compacted: whole }),
+  /** Each file after the first has the changes since the one before it. Only the last one's `system` counts. */
+  index: z.array(
+    z.object({
+      name,
+      /** Kind, length, and SHA-256 in base64. */
+      pieces: z.array(z.tuple([pieceKind, whole.max(pieceBytesMax), z.string()])),
+    }),
+  ),
+  /** The index refers to these by their number. */
+  values: z.array(z.object({ name, bytes: whole })),
+});
+
+export type Manifest = z.output<typeof manifestShape>;
+export type IndexFile = Manifest["index"][number];
+export type PieceKind = z.output<typeof pieceKind>;
+
+export type Piece = {
+  readonly kind: PieceKind;
+  readonly offset: number;
+  readonly length: number;
+  readonly hash: string;
+};
+
+const sealBytes = 32;
+const headBytes = 1 + sealBytes;
+
+export function sealManifest(manifest: Manifest, at: Position, key: Uint8Array): Uint8Array {
+  const json = Buffer.from(JSON.stringify(manifest));
+  return Buffer.concat([Buffer.of(manifestVersion), computeSeal(json, at, key), json]);
+}
+
+/** @param state one for which `parseManifest` succeeds */
+export function isSealed(state: Uint8Array, at: Position, key: Uint8Array): boolean {
+  const expected = computeSeal(state.subarray(headBytes), at, key);
+  return timingSafeEqual(expected, state.subarray(1, headBytes));
+}
+
+function computeSeal(json: Uint8Array, { index, term, hash }: Position, key: Uint8Array): Buffer {
+  const position = `${manifestVersion} ${index} ${term} ${hash}\n`;
+  return createHmac("sha256", key).update(position).update(json).digest();
+}
+
+/** Does not check the seal. @returns null if the state is not a manifest */
+export function parseManifest(state: Uint8Array): Manifest | null {
+  if (!isManifest(state)) return null;
+  try {
+    return manifestShape.parse(JSON.parse(Buffer.from(state.subarray(headBytes)).toString()));
+  } catch {
+    return null;
+  }
+}
+
+export function listFiles(manifest: Manifest | null): string[] {
+  return manifest === null ? [] : [...manifest.values, ...manifest.index].map((file) => file.name);
+}
+
+export function listPieces({ pieces }: IndexFile): Piece[] {
+  let end = 0;
+  return pieces.map(([kind, length, hash]) => {
+    end += length;
+    return { kind, offset: end - length, length, hash };
+  });
+}
+
+export function countIndexBytes(files: readonly IndexFile[]): number {
+  return files.flatMap((file) => file.pieces).reduce((sum, [, length]) => sum + length, 0);
+}

@@ -1,0 +1,86 @@
+/** Builds the store from a manifest's index. No value in a file is read. */
+import { hash } from "node:crypto";
+import { reader } from "../../store/codec.ts";
+import { compactTo, lay, replay, type Version } from "../../store/keyspace.ts";
+import { type Steps, waitFor } from "../../store/steps.ts";
+import { emptyStore, historyBegin, type Store } from "../../store/store.ts";
+import type { ValueFile } from "../../store/storedValues.ts";
+import { FileReader } from "./dataFile.ts";
+import { readRecord } from "./indexRecords.ts";
+import { countIndexBytes, listPieces, type Manifest, type Piece } from "./manifest.ts";
+
+/** Takes about 0.3 ms. */
+const recordsAtOnce = 128;
+
+export type ReadIndexOptions = {
+  readonly directory: string;
+  /** The manifest's files of values, in its order. */
+  readonly files: readonly ValueFile[];
+  /** Whether the caller takes all steps at once, and so cannot wait for the disk. */
+  readonly isBlocking?: boolean;
+};
+
+/** @returns null if a piece is damaged or missing */
+export function* readIndex(
+  manifest: Manifest,
+  { directory, files, isBlocking = false }: ReadIndexOptions,
+): Steps<Store | null> {
+  const store = emptyStore();
+  const begin = historyBegin(manifest.at);
+  const totalBytes = countIndexBytes(manifest.index);
+  let doneBytes = 0;
+  const take: Readonly<Record<Piece["kind"], (record: Version) => unknown>> = {
+    system: (record) => lay(store.system, record),
+    keys: (record) => lay(store.data, record),
+    changes: (record) => replay(store.data, record),
+  };
+
+  function* readPiece(content: FileReader, piece: Piece): Steps<boolean> {
+    const { kind, offset, length } = piece;
+    const bytes = isBlocking
+      ? content.readNow(offset, length)
+      : yield* waitFor(content.read(offset, length));
+    content.close();
+    if (!isPiece(piece, bytes)) return false;
+    const from = reader(bytes);
+    for (let taken = 1; from.at < length; taken += 1) {
+      const record = readRecord(from, files);
+      if (record === null) return false;
+      take[kind](record);
+      if (taken % recordsAtOnce !== 0) continue;
+      // Earlier files have history that was compacted later.
+      compactTo(store.data, begin, recordsAtOnce);
+      yield (doneBytes + from.at) / totalBytes;
+    }
+    return true;
+  }
+
+  for (const file of manifest.index) {
+    const content = new FileReader(directory, file.name);
+    for (const piece of listPieces(file)) {
+      const isOutdated = piece.kind === "system" && file !== manifest.index.at(-1);
+      if (!isOutdated && !(yield* readPiece(content, piece))) return null;
+      doneBytes += piece.length;
+    }
+  }
+  while (!compactTo(store.data, begin, recordsAtOnce)) yield;
+  store.data.revision = manifest.at.data;
+  store.system.revision = manifest.at.system;
+  store.compacted = manifest.at.compacted;
+  return store;
+}
+
+export function isPiece(piece: Piece, bytes: Uint8Array): boolean {
+  return hash("sha256", bytes, "base64") === piece.hash;
+}
+
+export function isIndexWhole(directory: string, manifest: Manifest): boolean {
+  return manifest.index.every((file) => {
+    const content = new FileReader(directory, file.name);
+    const isWhole = listPieces(file).every((piece) =>
+      isPiece(piece, content.readNow(piece.offset, piece.length)),
+    );
+    content.close();
+    return isWhole;
+  });
+}

@@ -1,0 +1,73 @@
+/**
+ * Decides which files may be deleted. A file is needed while
+ *
+ * - the store in memory may refer to it;
+ * - the snapshot on the disk names it, or a later one that is not durable yet;
+ * - a reader that began while the store still used it has not finished;
+ * - it is being written, fetched or sent.
+ */
+
+export type Retention = {
+  /** The files of values that the store may refer to. */
+  inUse(): ReadonlySet<string>;
+  use(name: string): void;
+  retire(name: string): void;
+  /** Keeps all files that are in use now or later. @returns a function that ends this */
+  hold(): () => void;
+  /** Keeps these files. @returns a function that ends this */
+  keep(names: readonly string[]): () => void;
+  /** Keeps the files of a snapshot until a later one is durable. */
+  expect(state: Uint8Array, names: readonly string[]): void;
+  noteDurable(state: Uint8Array, names: readonly string[]): void;
+  /** @returns the names that are not needed */
+  selectUnneeded(names: readonly string[]): string[];
+};
+
+type Named = { readonly state: Uint8Array; readonly names: readonly string[] };
+
+/** @param onRelease called when files may have become unneeded */
+export function createRetention(
+  durableAtStart: readonly string[],
+  onRelease: () => void,
+): Retention {
+  const inUse = new Set<string>();
+  const kept = new Set<string[]>();
+  /** For each hold, the files that were retired during it. */
+  const holds = new Set<string[]>();
+  let durable = durableAtStart;
+  /** The oldest comes first. */
+  const expected: Named[] = [];
+
+  function addTo(lists: Set<string[]>, names: string[]): () => void {
+    lists.add(names);
+    return () => {
+      if (lists.delete(names) && names.length > 0) onRelease();
+    };
+  }
+
+  return {
+    inUse: () => inUse,
+    use(name) {
+      inUse.add(name);
+    },
+    retire(name) {
+      inUse.delete(name);
+      for (const retired of holds) retired.push(name);
+    },
+    hold: () => addTo(holds, []),
+    keep: (names) => addTo(kept, [...names]),
+    expect(state, names) {
+      expected.push({ state, names });
+    },
+    noteDurable(state, names) {
+      durable = names;
+      expected.splice(0, expected.findIndex((each) => each.state === state) + 1);
+      onRelease();
+    },
+    selectUnneeded(names) {
+      const lists = [durable, ...kept, ...holds, ...expected.map((each) => each.names)];
+      const needed = new Set([...inUse, ...lists.flat()]);
+      return names.filter((name) => !needed.has(name));
+    },
+  };
+}

@@ -1,0 +1,99 @@
+/** Writes the index for each snapshot, and remembers the last one, which the next may extend. */
+import { join } from "node:path";
+import type { Position } from "../../consensus/state/log.ts";
+import { type Steps, waitFor } from "../../store/steps.ts";
+import { historyBegin, type Moment, type Store } from "../../store/store.ts";
+import type { Disk } from "../disk.ts";
+import { isSystemError } from "../faults.ts";
+import { drawName } from "./dataFile.ts";
+import { countIndexBytes, listFiles, type Manifest, sealManifest } from "./manifest.ts";
+import type { Retention } from "./retention.ts";
+import type { ValueFiles } from "./valueFiles.ts";
+import { canExtend, type WriteIndexOptions, writeIndex } from "./writeIndex.ts";
+
+export type SnapshotWriter = {
+  write(store: Store, at: Moment, position: Position): Steps<Uint8Array | null>;
+  estimateBytes(store: Store, at: Moment): number;
+  last(): Manifest | null;
+  /** Call this when the store is replaced. A snapshot that is being written is dropped. */
+  reset(last: Manifest | null): void;
+  /** Has the next snapshot write the whole index. */
+  requestRewrite(): void;
+  isRewriteDue(): boolean;
+};
+
+export type SnapshotWriterOptions = {
+  readonly directory: string;
+  readonly disk: Disk;
+  readonly sealKey: Uint8Array;
+  readonly values: Pick<ValueFiles, "find" | "appender">;
+  readonly retention: Pick<Retention, "hold" | "keep" | "expect">;
+  /** Called with the outcome of writing: null if the disk took everything. */
+  readonly onWritten: (error: NodeJS.ErrnoException | null) => void;
+};
+
+export function createSnapshotWriter(options: SnapshotWriterOptions): SnapshotWriter {
+  const { directory, disk, values, retention } = options;
+  let last: Manifest | null = null;
+  let resets = 0;
+  /** A request that arrives during a snapshot is for the next one. */
+  let [rewritesRequested, rewritesDone] = [0, 0];
+  const isRewriteDue = () => rewritesDone < rewritesRequested;
+
+  function* writeFiles(name: string, index: WriteIndexOptions): Steps<Manifest | null> {
+    const file = yield* waitFor(disk.open(join(directory, name), "empty"));
+    try {
+      const { pieces, valueFiles } = yield* writeIndex(file, index);
+      const lengths = valueFiles.map((each) => ({
+        name: each,
+        bytes: values.find(each)?.bytes ?? 0,
+      }));
+      if (!(yield* waitFor(values.appender.flush()))) return null;
+      const files = [...(index.base?.index ?? []), { name, pieces }];
+      return { at: index.at, index: files, values: lengths };
+    } finally {
+      yield file.close().catch(() => undefined);
+    }
+  }
+
+  function* write(store: Store, at: Moment, position: Position): Steps<Uint8Array | null> {
+    const [resetsBefore, requested] = [resets, rewritesRequested];
+    const base = last !== null && !isRewriteDue() && canExtend(last, at) ? last : null;
+    const name = drawName("index");
+    const releases = [retention.hold(), retention.keep([name])];
+    try {
+      const manifest = yield* writeFiles(name, { store, at, base });
+      options.onWritten(null);
+      if (manifest === null || resets !== resetsBefore) return null;
+      const state = sealManifest(manifest, position, options.sealKey);
+      retention.expect(state, listFiles(manifest));
+      last = manifest;
+      rewritesDone = requested;
+      return state;
+    } catch (error) {
+      if (!isSystemError(error)) throw error;
+      options.onWritten(error);
+      return null;
+    } finally {
+      for (const release of releases) release();
+    }
+  }
+
+  return {
+    write,
+    estimateBytes: ({ system }, at) =>
+      last === null || historyBegin(at) <= last.at.data
+        ? system.bytes / 2
+        : countIndexBytes(last.index),
+    last: () => last,
+    reset(restored) {
+      resets += 1;
+      last = restored;
+      rewritesDone = rewritesRequested;
+    },
+    requestRewrite() {
+      rewritesRequested += 1;
+    },
+    isRewriteDue,
+  };
+}

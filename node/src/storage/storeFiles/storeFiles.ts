@@ -1,0 +1,207 @@
+/**
+ * The files that hold the store, beside the journal. Memory has all keys and the hashes of large values. The values are
+ * in `*.values`, the keys in `*.index`, and a snapshot's state is a manifest that names them.
+ *
+ * Safety assumes nothing of the disk: the manifest is sealed, and everything else is checked against it.
+ * Invariant: a manifest exists only once its files are durable, and they stay until a later manifest is durable.
+ */
+import { join } from "node:path";
+import type { Snapshot } from "../../consensus/state/snapshot.ts";
+import type { Count, Log } from "../../runtime/ports.ts";
+import type { StoreFiles, StoreFilesOptions } from "../../runtime/state/storeFiles.ts";
+import { isWithin } from "../../store/bytes.ts";
+import { isManifest } from "../../store/snapshot.ts";
+import type { Steps } from "../../store/steps.ts";
+import type { Store } from "../../store/store.ts";
+import type { StoredVersion } from "../../store/storedValues.ts";
+import type { Disk } from "../disk.ts";
+import { isSystemError, StorageError } from "../faults.ts";
+import type { Persistence } from "../persistence.ts";
+import { snapshotPath } from "../snapshots.ts";
+import { listDataFiles } from "./dataFile.ts";
+import { createMaintenance } from "./maintenance.ts";
+import { countIndexBytes, isSealed, listFiles, parseManifest } from "./manifest.ts";
+import { readIndex } from "./readIndex.ts";
+import { createRetention } from "./retention.ts";
+import { createSnapshotWriter } from "./snapshotWriter.ts";
+import { hasRoom, readSpace } from "./space.ts";
+import { createTransfer } from "./transfer.ts";
+import { createValueFiles } from "./valueFiles.ts";
+import { createValueRepair } from "./valueRepair.ts";
+
+/** The journal's side of the files. */
+export type StoreDirectory = {
+  readonly files: StoreFiles;
+  /** Call this when a snapshot has replaced the one on the disk. */
+  noteDurable(state: Uint8Array): void;
+  close(): Promise<void>;
+};
+
+export type StoreDirectoryOptions = StoreFilesOptions & {
+  readonly directory: string;
+  readonly disk: Disk;
+  readonly persistence: Persistence;
+  readonly log: Log;
+  readonly count: Count;
+  /** The files that the snapshot on the disk names. */
+  readonly durableFiles: readonly string[];
+};
+
+/** A shorter value takes hardly more memory than its hash and its place. */
+const storedBytesMin = 256;
+
+export function openStoreDirectory(options: StoreDirectoryOptions): StoreDirectory {
+  const { directory, resident } = options;
+  const parts = createParts(options, () => deleteUnneeded());
+  const { retention, values, maintenance, writer, transfer, unavailable } = parts;
+  let { durableFiles } = options;
+  /** Until the store is up to date, unknown files may be the beginning of a transfer. */
+  let phase: "starting" | "running" | "closed" = "starting";
+  let switchStore = (): void => undefined;
+
+  function deleteUnneeded(): void {
+    if (phase !== "running") return;
+    for (const name of retention.selectUnneeded(tryListing(directory))) {
+      const file = values.find(name);
+      if (file !== undefined && !values.appender.isWritten(file)) continue;
+      values.forget(name);
+      options.disk.remove(join(directory, name)).catch(() => undefined);
+    }
+  }
+
+  function* read(
+    snapshot: Pick<Snapshot, "at" | "state">,
+    decodeOlder: Steps<Store | null>,
+  ): Steps<Store | null> {
+    const manifest = parseManifest(snapshot.state);
+    const former = [...retention.inUse()];
+    maintenance.cancel();
+    values.appender.endFile();
+    writer.reset(null);
+    retention.expect(snapshot.state, listFiles(manifest));
+    switchStore = () => {
+      for (const name of former) retention.retire(name);
+      for (const { name } of manifest?.values ?? []) retention.use(name);
+      writer.reset(manifest);
+      unavailable.clear();
+      if (manifest !== null) maintenance.requestCheck();
+    };
+    if (!isManifest(snapshot.state)) return yield* decodeOlder;
+    if (manifest === null) return null;
+    if (!isSealed(snapshot.state, snapshot.at, options.sealKey)) throw unsealed(directory);
+    const files = manifest.values.map(({ name, bytes }) => values.open(name, bytes));
+    return (yield* readIndex(manifest, { directory, files })) ?? failOnIndex(directory);
+  }
+
+  const countIndex = () => countIndexBytes(writer.last()?.index ?? []);
+  const files: StoreFiles = {
+    values: {
+      accepts: (key, value) =>
+        value.length >= storedBytesMin && !resident.some((keys) => isWithin(key, keys)),
+      store: values.store,
+      drained: values.appender.drained,
+      hold: retention.hold,
+    },
+    write: writer.write,
+    estimateWriteBytes: writer.estimateBytes,
+    wantsSnapshot: writer.isRewriteDue,
+    read,
+    noteRestored: () => switchStore(),
+    maintain({ data }) {
+      if (phase === "starting") {
+        phase = "running";
+        deleteUnneeded();
+      }
+      transfer.forgetIfAbandoned();
+      // Until snapshots are manifests, the files of a round are free at once.
+      const mayClean = !writer.isRewriteDue() || writer.last() === null;
+      if (phase === "running") maintenance.run(data, mayClean);
+    },
+    fetch: transfer.fetch,
+    readPiece: transfer.readPiece,
+    readValues: values.reader.readOwn,
+    hasRoom: async () => hasRoom(await readSpace(directory), countIndex()),
+    usage: () => ({
+      bytes: [...retention.inUse()].reduce(
+        (sum, name) => sum + (values.find(name)?.bytes ?? 0),
+        countIndex(),
+      ),
+      unavailableValues: unavailable.size,
+    }),
+  };
+
+  return {
+    files,
+    noteDurable(state) {
+      transfer.keepForFetchers(durableFiles);
+      durableFiles = listFiles(parseManifest(state));
+      retention.noteDurable(state, durableFiles);
+    },
+    async close() {
+      phase = "closed";
+      maintenance.cancel();
+      writer.reset(null);
+      await values.close();
+    },
+  };
+}
+
+function createParts(options: StoreDirectoryOptions, onRelease: () => void) {
+  const { directory, persistence, log, count } = options;
+  const retention = createRetention(options.durableFiles, onRelease);
+  const unavailable = new Set<StoredVersion>();
+  const repair = createValueRepair({ ...options, unavailable });
+  const values = createValueFiles({ ...options, retention, repair });
+  const shared = { ...options, values, retention };
+  const writer = createSnapshotWriter({ ...shared, onWritten: persistence.createReporter() });
+  const maintenance = createMaintenance({
+    ...shared,
+    unavailable,
+    readFreeBytes: async () => (await readSpace(directory)).freeBytes,
+    onCleaned() {
+      writer.requestRewrite();
+      onRelease();
+    },
+  });
+
+  function onDamaged(name: string): void {
+    if (name.endsWith(".values")) maintenance.requestCheck();
+    else if (listFiles(writer.last()).includes(name) && !writer.isRewriteDue()) {
+      count("journal_damaged_total");
+      log.error({ file: join(directory, name) }, "the index is damaged: writing it again");
+      writer.requestRewrite();
+    }
+  }
+
+  const onWritten = persistence.createReporter();
+  const transfer = createTransfer({ ...shared, onWritten, onDamaged });
+  return { retention, values, maintenance, writer, transfer, unavailable };
+}
+
+/** Files that are not found now are deleted after the next snapshot. */
+function tryListing(directory: string): string[] {
+  try {
+    return listDataFiles(directory);
+  } catch (error) {
+    if (!isSystemError(error)) throw error;
+    return [];
+  }
+}
+
+function unsealed(directory: string): StorageError {
+  const path = snapshotPath(directory);
+  return new StorageError(
+    { code: "storage.unsealed", path },
+    `${path} is not sealed with this cluster's key: it was changed outside the enclave, or written by another app. ` +
+      "If the other members are healthy, empty the data directory, and this member will fetch the state from them",
+  );
+}
+
+/** The index was checked a moment ago, at the start or after its transfer. */
+function failOnIndex(directory: string): never {
+  const reason = "a file of the index changed while it was read";
+  throw new StorageError(
+    { code: "storage.unusable", path: directory, reason },
+    `cannot use ${directory}: ${reason}; check the disk, and start the node again`,
+  );
+}

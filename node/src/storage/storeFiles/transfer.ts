@@ -1,0 +1,108 @@
+/** Both sides of the transfer of a snapshot's files. */
+import { hash } from "node:crypto";
+import type { Count, Log } from "../../runtime/ports.ts";
+import type { StoreFiles } from "../../runtime/state/storeFiles.ts";
+import type { Disk } from "../disk.ts";
+import { isSystemError } from "../faults.ts";
+import { dataFileName, FileReader } from "./dataFile.ts";
+import { fetchFiles } from "./fetchFiles.ts";
+import { isSealed, listFiles, parseManifest, pieceBytesMax } from "./manifest.ts";
+import type { Retention } from "./retention.ts";
+import type { ValueFiles } from "./valueFiles.ts";
+
+export type Transfer = Pick<StoreFiles, "fetch" | "readPiece"> & {
+  /** Lets go of the fetched files, if no snapshot has been offered for a while. */
+  forgetIfAbandoned(): void;
+  /** Call this with the files of a snapshot that is being replaced. A member may be fetching them. */
+  keepForFetchers(names: readonly string[]): void;
+};
+
+export type TransferOptions = {
+  readonly directory: string;
+  readonly disk: Disk;
+  readonly sealKey: Uint8Array;
+  readonly values: Pick<ValueFiles, "find" | "appender">;
+  readonly retention: Pick<Retention, "keep">;
+  readonly log: Pick<Log, "info" | "error">;
+  readonly count: Count;
+  /** Called with the outcome of writing: null if the disk took everything. */
+  readonly onWritten: (error: NodeJS.ErrnoException | null) => void;
+  readonly onDamaged: (name: string) => void;
+};
+
+/** Longer than a leader goes on offering one snapshot. */
+const keptMs = 15_000;
+const abandonedMs = 30_000;
+
+export function createTransfer(options: TransferOptions): Transfer {
+  const { directory, values, retention, log, count } = options;
+  let releaseFetched = (): void => undefined;
+  /** Infinite while files are fetched, and while none are kept. */
+  let keptUntilMs = Number.POSITIVE_INFINITY;
+  let servedMs = Number.NEGATIVE_INFINITY;
+  let loggedIndex = 0;
+
+  const fetch: Transfer["fetch"] = async ({ state, at }, from) => {
+    const manifest = parseManifest(state);
+    const isNew = loggedIndex !== at.index;
+    loggedIndex = at.index;
+    if (manifest === null || !isSealed(state, at, options.sealKey)) {
+      if (isNew) log.error({ index: at.index }, "the leader's snapshot has no valid seal: refused");
+      return false;
+    }
+    keptUntilMs = Number.POSITIVE_INFINITY;
+    const releaseFormer = releaseFetched;
+    releaseFetched = retention.keep(listFiles(manifest));
+    releaseFormer();
+    const bytes = manifest.values.reduce((sum, file) => sum + file.bytes, 0);
+    if (isNew) log.info({ index: at.index, bytes }, "fetching the files of the leader's snapshot");
+    const onFetched = (length: number) => count("snapshot_fetched_bytes_total", undefined, length);
+    try {
+      // Some of these files may be this member's own.
+      if (!(await values.appender.flush())) return false;
+      const isWhole = await fetchFiles(manifest, { ...options, from, onFetched });
+      if (isWhole) options.onWritten(null);
+      return isWhole;
+    } catch (error) {
+      if (!isSystemError(error)) throw error;
+      options.onWritten(error);
+      return false;
+    } finally {
+      keptUntilMs = performance.now() + abandonedMs;
+    }
+  };
+
+  const readPiece: Transfer["readPiece"] = async ({ name, offset, length, hash: expected }) => {
+    if (!dataFileName.test(name) || length > pieceBytesMax) return null;
+    servedMs = performance.now();
+    if (name.endsWith(".values")) {
+      const read = await values.find(name)?.content.read(offset, length);
+      if (read === undefined || read.length === length) return read ?? null;
+      if (values.find(name) === undefined) return null;
+      // The receiver will find these values damaged, and fetch them from another member.
+      options.onDamaged(name);
+      return Buffer.concat([read], length);
+    }
+    const content = new FileReader(directory, name);
+    const read = await content.read(offset, length);
+    content.close();
+    if (hash("sha256", read, "base64") === expected) return read;
+    options.onDamaged(name);
+    return null;
+  };
+
+  return {
+    fetch,
+    readPiece,
+    forgetIfAbandoned() {
+      if (performance.now() < keptUntilMs) return;
+      keptUntilMs = Number.POSITIVE_INFINITY;
+      options.onWritten(null);
+      releaseFetched();
+    },
+    keepForFetchers(names) {
+      if (performance.now() - servedMs > keptMs) return;
+      setTimeout(retention.keep(names), keptMs).unref();
+    },
+  };
+}

@@ -1,0 +1,95 @@
+/** The files of values in a data directory: joins the appender, the cache and the reader. */
+import { hash } from "node:crypto";
+import { bytesOf } from "../../store/bytes.ts";
+import { StoredVersion, type ValueReader, type ValueWriter } from "../../store/storedValues.ts";
+import { saltBytes } from "../../store/writes.ts";
+import { drawName, FileReader } from "./dataFile.ts";
+import type { Retention } from "./retention.ts";
+import {
+  createValueAppender,
+  type ValueAppender,
+  type ValueAppenderOptions,
+} from "./valueAppender.ts";
+import { createValueCache } from "./valueCache.ts";
+import {
+  type CheckedReader,
+  createValueReader,
+  type OpenValueFile,
+  type ValueReaderOptions,
+} from "./valueReader.ts";
+
+export type ValueFiles = {
+  readonly appender: ValueAppender;
+  readonly reader: CheckedReader;
+  readonly store: ValueWriter["store"];
+  /** Copies a value to the current file, and changes its place. @param bytes salt ‖ value */
+  move(version: StoredVersion, bytes: Uint8Array): void;
+  /** The file of this name. @param bytes its length is at least this */
+  open(name: string, bytes: number): OpenValueFile;
+  find(name: string): OpenValueFile | undefined;
+  forget(name: string): void;
+  close(): Promise<void>;
+};
+
+export type ValueFilesOptions = Omit<ValueAppenderOptions, "createFile"> &
+  Pick<ValueReaderOptions, "repair"> & { readonly retention: Pick<Retention, "use" | "hold"> };
+
+/** More than twice the largest value. */
+const cacheBytes = 16_777_216;
+
+export function createValueFiles(options: ValueFilesOptions): ValueFiles {
+  const { directory, retention, repair } = options;
+  const files = new Map<string, OpenValueFile>();
+  const cache = createValueCache(cacheBytes);
+  const appender = createValueAppender({ ...options, createFile });
+  const reader = createValueReader({ cache, repair, findUnwritten: appender.findUnwritten });
+  const forVersions: ValueReader = { ...reader, hold: retention.hold };
+
+  function open(name: string, bytes: number): OpenValueFile {
+    const content = new FileReader(directory, name);
+    const file = files.get(name) ?? { name, reader: forVersions, content, bytes, isDeleted: false };
+    file.bytes = Math.max(file.bytes, bytes);
+    files.set(name, file);
+    return file;
+  }
+
+  function createFile(): OpenValueFile {
+    const file = open(drawName("values"), 0);
+    retention.use(file.name);
+    return file;
+  }
+
+  return {
+    appender,
+    reader,
+    store(version, knownHash) {
+      const valueBytes = version.value.length;
+      const { file, offset, bytes } = appender.append(saltBytes + valueBytes);
+      bytes.write(version.salt, 0, "latin1");
+      bytes.write(version.value, saltBytes, "latin1");
+      const valueHash = knownHash ?? bytesOf(hash("sha256", bytes, "binary"));
+      const stored = new StoredVersion(version, { file, offset, valueBytes, valueHash });
+      stored.cachedAt = cache.add(bytes);
+      return stored;
+    },
+    move(version, bytes) {
+      const place = appender.append(bytes.length);
+      place.bytes.set(bytes);
+      version.file = place.file;
+      version.offset = place.offset;
+    },
+    open,
+    find: (name) => files.get(name),
+    forget(name) {
+      const file = files.get(name);
+      if (file === undefined) return;
+      file.isDeleted = true;
+      file.content.close();
+      files.delete(name);
+    },
+    async close() {
+      await appender.close();
+      for (const { content } of files.values()) content.close();
+    },
+  };
+}

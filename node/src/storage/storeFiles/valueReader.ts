@@ -1,0 +1,174 @@
+/** Reads values from their files, and checks each against the hash in memory. */
+import { hash } from "node:crypto";
+import {
+  fileBytesOf,
+  type StoredVersion,
+  type ValueFile,
+  type ValueReader,
+  ValueUnavailableError,
+} from "../../store/storedValues.ts";
+import type { FileReader } from "./dataFile.ts";
+import type { ValueCache } from "./valueCache.ts";
+
+export type OpenValueFile = ValueFile & {
+  readonly content: FileReader;
+  /** The file's length, with what is not written yet. */
+  bytes: number;
+  /** Set when nothing needs the file any more. A late reader may still have one of its compacted versions. */
+  isDeleted: boolean;
+};
+
+/** Gets salt ‖ value, as a view that is valid during the call. */
+export type TakeValue = (version: StoredVersion, bytes: Uint8Array) => void;
+
+export type CheckedReader = Omit<ValueReader, "hold"> & {
+  /** Reads from this member's files alone. @returns the versions that are damaged or missing there */
+  readOwn(versions: readonly StoredVersion[], take: TakeValue): Promise<StoredVersion[]>;
+  /** The same, but damaged values are repaired. @returns the versions that no member has supplied */
+  readAll(versions: readonly StoredVersion[], take: TakeValue): Promise<StoredVersion[]>;
+};
+
+export type ValueReaderOptions = {
+  readonly cache: ValueCache;
+  readonly findUnwritten: (file: OpenValueFile, offset: number, length: number) => Buffer | null;
+  /** @returns the versions that could not be repaired */
+  readonly repair: (damaged: readonly StoredVersion[], take: TakeValue) => Promise<StoredVersion[]>;
+};
+
+/** In place of a position in the cache: the last attempt to load the value has failed. */
+const unavailable = -2;
+/** The thread pool also writes the journal, which must not wait behind many reads. */
+const readsAtOnceMax = 8;
+/** Values with less between them are read in one call. */
+const gapBytesMax = 16_384;
+const runBytesMax = 262_144;
+
+export function createValueReader(options: ValueReaderOptions): CheckedReader {
+  const { cache, findUnwritten, repair } = options;
+  const inTurn = createLimiter(readsAtOnceMax);
+  const loading = new Map<StoredVersion, Promise<void>>();
+
+  const unwrittenOf = (version: StoredVersion) =>
+    findUnwritten(openFileOf(version), version.offset, fileBytesOf(version));
+
+  const remember: TakeValue = (version, bytes) => {
+    version.cachedAt = cache.add(bytes);
+  };
+
+  async function readOwn(versions: readonly StoredVersion[], take: TakeValue) {
+    const damaged: StoredVersion[] = [];
+    const onDisk: StoredVersion[] = [];
+    for (const version of versions) {
+      const bytes = unwrittenOf(version);
+      if (bytes === null) onDisk.push(version);
+      else take(version, bytes);
+    }
+    async function readRun({ file, start, end, parts }: Run): Promise<void> {
+      const read = await inTurn(() => file.content.read(start, end - start));
+      for (const { version, offset } of parts) {
+        const bytes = read.subarray(offset - start, offset - start + fileBytesOf(version));
+        if (isValueOf(version, bytes)) take(version, bytes);
+        else damaged.push(version);
+      }
+    }
+    await Promise.all(findRuns(onDisk).map(readRun));
+    return damaged;
+  }
+
+  async function readAll(versions: readonly StoredVersion[], take: TakeValue) {
+    const damaged = await readOwn(versions, take);
+    const { late = [], needed = [] } = Object.groupBy(damaged, (version) =>
+      openFileOf(version).isDeleted ? "late" : "needed",
+    );
+    return needed.length === 0 ? late : [...late, ...(await repair(needed, take))];
+  }
+
+  /** Many clients may want the same value at once. */
+  async function load(versions: readonly StoredVersion[]): Promise<void> {
+    const others = new Set(versions.flatMap((version) => loading.get(version) ?? []));
+    const own = versions.filter((version) => !loading.has(version));
+    const done = readAll(own, remember).then((lost) => {
+      for (const version of own) loading.delete(version);
+      for (const version of lost) version.cachedAt = unavailable;
+    });
+    for (const version of own) loading.set(version, done);
+    await (others.size === 0 ? done : Promise.all([done, ...others]));
+  }
+
+  /** @returns null if the value is damaged or missing */
+  function readNow(version: StoredVersion): Buffer | null {
+    if (version.cachedAt === unavailable) return null;
+    const unwritten = unwrittenOf(version);
+    if (unwritten !== null) return unwritten;
+    const bytes = openFileOf(version).content.readNow(version.offset, fileBytesOf(version));
+    return isValueOf(version, bytes) ? bytes : null;
+  }
+
+  return {
+    read(version, start, end) {
+      if (cache.has(version.cachedAt)) return cache.read(version.cachedAt, start, end);
+      const bytes = readNow(version);
+      if (bytes === null) {
+        // The caller cannot wait, but its next attempt may succeed.
+        void load([version]);
+        throw new ValueUnavailableError(version.modRevision);
+      }
+      remember(version, bytes);
+      return bytes.toString("latin1", start, end);
+    },
+    isCached: (version) => cache.has(version.cachedAt),
+    load,
+    readOwn,
+    readAll,
+  };
+}
+
+export function isValueOf(version: StoredVersion, bytes: Uint8Array): boolean {
+  return hash("sha256", bytes, "binary") === version.valueHash;
+}
+
+/** Only this folder creates files of values. */
+export function openFileOf({ file }: StoredVersion): OpenValueFile {
+  return file as OpenValueFile;
+}
+
+/** Values that lie close together. Their offsets are noted, because cleaning may move them during the read. */
+type Run = {
+  readonly file: OpenValueFile;
+  readonly start: number;
+  end: number;
+  readonly parts: { readonly version: StoredVersion; readonly offset: number }[];
+};
+
+function findRuns(versions: readonly StoredVersion[]): Run[] {
+  const runs: Run[] = [];
+  for (const [file, inFile] of Map.groupBy(versions, openFileOf)) {
+    let run: Run | null = null;
+    for (const version of inFile.sort((a, b) => a.offset - b.offset)) {
+      const { offset } = version;
+      if (run === null || offset - run.end > gapBytesMax || run.end - run.start > runBytesMax) {
+        run = { file, start: offset, end: offset, parts: [] };
+        runs.push(run);
+      }
+      run.end = offset + fileBytesOf(version);
+      run.parts.push({ version, offset });
+    }
+  }
+  return runs;
+}
+
+function createLimiter(atOnceMax: number) {
+  const waiting: (() => void)[] = [];
+  let underWay = 0;
+  return async <Result>(work: () => Promise<Result>): Promise<Result> => {
+    if (underWay < atOnceMax) underWay += 1;
+    else await new Promise<void>((resolve) => waiting.push(resolve));
+    try {
+      return await work();
+    } finally {
+      const next = waiting.shift();
+      if (next === undefined) underWay -= 1;
+      else next();
+    }
+  };
+}

@@ -1,0 +1,112 @@
+/** Reports damaged values, fetches them from other members, and writes them back to their places. */
+import type { Count, Log } from "../../runtime/ports.ts";
+import type { FetchValues } from "../../runtime/state/storeFiles.ts";
+import { batchesOf, type StoredVersion } from "../../store/storedValues.ts";
+import type { Disk } from "../disk.ts";
+import { isSystemError } from "../faults.ts";
+import { writeInto } from "./dataFile.ts";
+import {
+  isValueOf,
+  type OpenValueFile,
+  openFileOf,
+  type TakeValue,
+  type ValueReaderOptions,
+} from "./valueReader.ts";
+
+export type ValueRepairOptions = {
+  readonly disk: Disk;
+  readonly log: Pick<Log, "warn" | "error">;
+  readonly count: Count;
+  readonly fetchValues: FetchValues;
+  /** The values that could not be repaired are kept here, until they are. */
+  readonly unavailable: Set<StoredVersion>;
+};
+
+/** With the largest value, this still fits into one message between members. */
+const requestBytesMax = 524_288;
+/** A lost file has thousands of values, which are found in many batches. */
+const logEveryMs = 10_000;
+
+type Fetched = {
+  readonly file: OpenValueFile;
+  readonly offset: number;
+  readonly bytes: Uint8Array;
+};
+
+export function createValueRepair(options: ValueRepairOptions): ValueReaderOptions["repair"] {
+  const { disk, log, count, fetchValues, unavailable } = options;
+  const loggedMs = new Map<string, number>();
+
+  function isDue(event: string): boolean {
+    const nowMs = performance.now();
+    if (nowMs - (loggedMs.get(event) ?? Number.NEGATIVE_INFINITY) < logEveryMs) return false;
+    loggedMs.set(event, nowMs);
+    return true;
+  }
+
+  async function fetchBatch(batch: readonly StoredVersion[], take: TakeValue) {
+    const missing = new Set(batch);
+    const fetched: Fetched[] = [];
+    await fetchValues(batch, (version, bytes) => {
+      if (!isValueOf(version, bytes)) return false;
+      missing.delete(version);
+      unavailable.delete(version);
+      fetched.push({ file: openFileOf(version), offset: version.offset, bytes });
+      take(version, bytes);
+      return true;
+    });
+    for (const [file, values] of Map.groupBy(fetched, (each) => each.file)) {
+      await writeBack(file, values);
+    }
+    return missing;
+  }
+
+  async function writeBack(file: OpenValueFile, values: readonly Fetched[]): Promise<void> {
+    const { path } = file.content;
+    try {
+      await writeInto(disk, path, async (write) => {
+        for (const { bytes, offset } of values) await write(bytes, offset);
+      });
+      // The file may have been deleted or replaced since it was opened for reading.
+      file.content.close();
+      count("values_repaired_total", undefined, values.length);
+    } catch (error) {
+      if (!isSystemError(error)) throw error;
+      if (isDue("unwritten")) log.error({ file: path, error }, "a fetched value cannot be stored");
+    }
+  }
+
+  return async (damaged, take) => {
+    const found = damaged.filter((version) => !unavailable.has(version));
+    count("values_damaged_total", undefined, found.length);
+    if (found.length > 0 && isDue("damaged")) {
+      log.warn(
+        describe(found),
+        "values on this disk are damaged or missing: fetching them from other members",
+      );
+    }
+    const lost: StoredVersion[] = [];
+    for (const batch of batchesOf(damaged, requestBytesMax)) {
+      for (const version of await fetchBatch(batch, take)) lost.push(version);
+    }
+    for (const version of lost) unavailable.add(version);
+    if (lost.length > 0 && isDue("lost")) {
+      log.error(
+        describe(lost),
+        "no other member has supplied these values: reads of them fail until one does",
+      );
+    }
+    return lost;
+  };
+}
+
+/** The host may read the log, so it names no key. */
+function describe(versions: readonly StoredVersion[]): object {
+  const [first] = versions;
+  return {
+    values: versions.length,
+    file: first && openFileOf(first).content.path,
+    offset: first?.offset,
+    revision: first?.modRevision,
+  };
+}

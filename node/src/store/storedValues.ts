@@ -1,0 +1,165 @@
+/**
+ * Versions whose value is in a file. Memory keeps the value's place and SHA-256(salt ‖ value), the hash that the log and
+ * the state tree use anyway. Every read is checked against it, so a disk can withhold a value but not change it.
+ *
+ * `value` and `salt` are getters, which read the disk at once unless the value is cached. Code that serves clients
+ * first waits for `loadValues`, so that the event loop does not block and a damaged value can be fetched again.
+ */
+import { ClusterError } from "../errors.ts";
+import { type Bytes, bytesOf } from "./bytes.ts";
+import type { Version } from "./keyspace.ts";
+import type { Steps } from "./steps.ts";
+import { saltBytes } from "./writes.ts";
+
+export type ValueReader = {
+  /** Returns a part of salt ‖ value. @throws ValueUnavailableError */
+  read(version: StoredVersion, start: number, end: number): string;
+  isCached(version: StoredVersion): boolean;
+  /** Reads values into the cache, from another member if necessary. The promise never rejects. */
+  load(versions: readonly StoredVersion[]): Promise<void>;
+  /** Keeps the files of all current versions, even after compaction. @returns a function that ends this */
+  hold(): () => void;
+};
+
+export type ValueWriter = Pick<ValueReader, "hold"> & {
+  /** Whether this value belongs in a file. */
+  accepts(key: Bytes, value: Bytes): boolean;
+  /** @param valueHash if it is known already */
+  store(version: Version & { readonly value: Bytes }, valueHash?: Bytes): StoredVersion;
+  /** A promise while too many values wait for the disk; otherwise null. It never rejects. */
+  drained(): Promise<void> | null;
+};
+
+export type ValueFile = { readonly name: string; readonly reader: ValueReader };
+
+export type ValuePlace = {
+  readonly file: ValueFile;
+  /** Where the salt begins. The value follows it. */
+  readonly offset: number;
+  readonly valueBytes: number;
+  readonly valueHash: Bytes;
+};
+
+export const notCached = -1;
+
+export class StoredVersion implements Version, ValuePlace {
+  readonly key: Bytes;
+  readonly createRevision: number;
+  readonly modRevision: number;
+  readonly version: number;
+  readonly lease: Bytes;
+  previous: Version | null;
+  /** The place changes when cleaning moves the value. */
+  file: ValueFile;
+  offset: number;
+  readonly valueBytes: number;
+  readonly valueHash: Bytes;
+  /** Only the reader uses this. */
+  cachedAt = notCached;
+
+  constructor(fields: Omit<Version, "value" | "salt">, place: ValuePlace) {
+    this.key = fields.key;
+    this.createRevision = fields.createRevision;
+    this.modRevision = fields.modRevision;
+    this.version = fields.version;
+    this.lease = fields.lease;
+    this.previous = fields.previous;
+    this.file = place.file;
+    this.offset = place.offset;
+    this.valueBytes = place.valueBytes;
+    this.valueHash = place.valueHash;
+  }
+
+  /** @throws ValueUnavailableError */
+  get value(): Bytes {
+    return bytesOf(this.file.reader.read(this, saltBytes, saltBytes + this.valueBytes));
+  }
+
+  /** @throws ValueUnavailableError */
+  get salt(): Bytes {
+    return bytesOf(this.file.reader.read(this, 0, saltBytes));
+  }
+}
+
+export class ValueUnavailableError extends ClusterError<{
+  readonly code: "value.unavailable";
+  readonly revision: number;
+}> {
+  constructor(revision: number) {
+    super(
+      { code: "value.unavailable", revision },
+      `the value written at revision ${revision} is damaged on this member's disk, and no other member has ` +
+        "supplied it: try again when the others are up, or overwrite or delete its key",
+    );
+  }
+}
+
+/** Does not read the disk. */
+export function valueBytesOf(version: Version): number {
+  return version instanceof StoredVersion ? version.valueBytes : (version.value?.length ?? 0);
+}
+
+/** The bytes that the version takes in a file of values. */
+export function fileBytesOf(version: Version): number {
+  return version instanceof StoredVersion ? saltBytes + version.valueBytes : 0;
+}
+
+/** Waits until the values of these few versions are cached, or are known to be unavailable. */
+export function* loadValues(versions: readonly (Version | null)[]): Steps<void> {
+  const missing = versions.filter(needsLoading);
+  if (missing[0] !== undefined) yield missing[0].file.reader.load(missing);
+}
+
+export function needsLoading(version: Version | null): version is StoredVersion {
+  return version instanceof StoredVersion && !version.file.reader.isCached(version);
+}
+
+/** A small part of the cache, so that many readers can load at once. */
+const loadedBytesMax = 524_288;
+const loadedMax = 2_048;
+
+/** Loads the values of a long list from `start` on, as many as are worth reading together. */
+export function* loadAhead(versions: readonly Version[], start: number): Steps<void> {
+  const [batch = []] = batchesOf(versions.slice(start, start + loadedMax), loadedBytesMax);
+  yield* loadValues(batch);
+}
+
+/**
+ * Visits any number of versions in order, each while its value is cached, until `visit` returns false.
+ *
+ * @returns whether all were visited
+ */
+export function* visitLoaded(
+  versions: readonly Version[],
+  visit: (version: Version) => boolean,
+): Steps<boolean> {
+  let bytes = 0;
+  for (const [number, version] of versions.entries()) {
+    if (bytes >= loadedBytesMax) {
+      bytes = 0;
+      yield;
+    }
+    if (needsLoading(version)) yield* loadAhead(versions, number);
+    if (!visit(version)) return false;
+    bytes += version.key.length + valueBytesOf(version);
+  }
+  return true;
+}
+
+/** Splits versions into lists with about `bytesMax` in files each. */
+export function batchesOf<Each extends Version>(
+  versions: readonly Each[],
+  bytesMax: number,
+): Each[][] {
+  const batches: Each[][] = [];
+  let bytes = bytesMax;
+  for (const version of versions) {
+    if (bytes >= bytesMax) {
+      batches.push([]);
+      bytes = 0;
+    }
+    batches.at(-1)?.push(version);
+    bytes += fileBytesOf(version);
+  }
+  return batches;
+}
