@@ -9,10 +9,11 @@
  *
  * Only branches with two children are stored, as in a crit-bit tree. Each keeps the hash that its parent needs, which
  * includes the branches with one child between the two. A leaf keeps its hash and refers to the item that it stands for.
- * A change marks the branches above it as stale, and `rehash` then hashes each of them once.
+ * Changes are collected, and `rehash` applies them one subtree after another, while that is in the processor's cache. A
+ * change marks the branches above it as stale, and each of them is then hashed once.
  */
 import type { Steps } from "./steps.ts";
-import { hashBytes, isBranch, isLeaf, Nodes, none } from "./treeNodes.ts";
+import { hashBytes, hashWords, isBranch, isLeaf, Nodes, none } from "./treeNodes.ts";
 
 /** SHA-256 as text with one character per byte. It is passed in because the store imports nothing. */
 export type Sha256 = (bytes: Uint8Array) => string;
@@ -32,7 +33,7 @@ export type TreePath = {
 export type ItemReader<Item> = {
   keyHashOf(item: Item): string;
   recordHashOf(item: Item): string;
-  isSameKey(a: Item, b: Item): boolean;
+  isSameKey(older: Item, newer: Item): boolean;
 };
 
 export type StateTree<Item> = {
@@ -40,9 +41,9 @@ export type StateTree<Item> = {
   set(item: Item): void;
   /** Removes the item with the same key, if there is one. */
   remove(item: Item): void;
-  /** Hashes the branches above all changes. The tree must not change meanwhile. @returns the root */
+  /** Applies the changes, and hashes the branches above them. Add no change meanwhile. @returns the root */
   rehash(): Steps<string>;
-  /** Requires that the tree has not changed since `rehash`. */
+  /** Reads the tree as the last `rehash` left it. Its steps must be finished. */
   pathTo(keyHash: string): TreePath;
 };
 
@@ -54,10 +55,12 @@ type Tree<Item> = {
   readonly nodes: Nodes<Item>;
   /** Invariant: all branches above a stale branch are stale. */
   root: number;
+  /** A new leaf for each change that is not applied yet, oldest first. The number is negated for a removal. */
+  changes: number[];
 };
 
 export function createStateTree<Item>(sha256: Sha256, reader: ItemReader<Item>): StateTree<Item> {
-  const tree: Tree<Item> = { sha256, reader, nodes: new Nodes(), root: none };
+  const tree: Tree<Item> = { sha256, reader, nodes: new Nodes(), root: none, changes: [] };
   return {
     set: (item) => set(tree, item),
     remove: (item) => remove(tree, item),
@@ -69,114 +72,159 @@ export function createStateTree<Item>(sha256: Sha256, reader: ItemReader<Item>):
 const keyHashBits = 8 * hashBytes;
 const prefixBits = 32;
 
-function set<Item>(tree: Tree<Item>, item: Item): void {
-  const { nodes, reader, sha256 } = tree;
+function set<Item>({ nodes, reader, sha256, changes }: Tree<Item>, item: Item): void {
   const keyHash = reader.keyHashOf(item);
-  const hash = hashPair(sha256, 0, keyHash, reader.recordHashOf(item));
-  const nearest = nearestLeaf(tree, keyHash);
-  if (holdsKey(tree, nearest, keyHash, item)) {
-    nodes.setItem(nearest, item);
-    nodes.setHash(nearest, hash);
-    markPath(tree, keyHash, keyHashBits);
-    return;
-  }
   const leaf = nodes.addLeaf(prefixOf(keyHash), item);
-  nodes.setHash(leaf, hash);
-  if (nearest === none) {
-    tree.root = leaf;
-    return;
-  }
-  const depth = sharedBits(tree, nearest, keyHash);
-  const parent = markPath(tree, keyHash, depth);
-  const sibling = childTowards(tree, parent, keyHash);
-  // The sibling gets another parent, so its hash includes fewer branches with one child.
-  if (isBranch(sibling)) nodes.markStale(sibling);
-  const branch =
-    bitOf(keyHash, depth) === 0
-      ? nodes.addBranch(depth, leaf, sibling)
-      : nodes.addBranch(depth, sibling, leaf);
-  link(tree, parent, keyHash, branch);
+  nodes.setHash(leaf, hashPair(sha256, 0, keyHash, reader.recordHashOf(item)));
+  changes.push(leaf);
 }
 
-function remove<Item>(tree: Tree<Item>, item: Item): void {
-  const { nodes, reader } = tree;
-  const keyHash = reader.keyHashOf(item);
-  const leaf = nearestLeaf(tree, keyHash);
-  if (!holdsKey(tree, leaf, keyHash, item)) return;
-  const parent = markPath(tree, keyHash, keyHashBits);
-  nodes.free(leaf);
-  if (parent === none) {
-    tree.root = none;
-    return;
-  }
-  const depth = nodes.depthOf(parent);
-  const sibling = nodes.childOf(parent, 1 - bitOf(keyHash, depth));
-  if (isBranch(sibling)) nodes.markStale(sibling);
-  link(tree, markPath(tree, keyHash, depth), keyHash, sibling);
-  nodes.free(parent);
+function remove<Item>({ nodes, reader, changes }: Tree<Item>, item: Item): void {
+  changes.push(-nodes.addLeaf(prefixOf(reader.keyHashOf(item)), item));
 }
 
-/** @returns a leaf whose key's hash begins with as many of the same bits as any other; `none` in an empty tree */
-function nearestLeaf<Item>({ nodes, root }: Tree<Item>, keyHash: string): number {
+/** Each of these takes about 0.1 ms. */
+const groupedAtOnce = 4_096;
+const appliedAtOnce = 16;
+const branchesAtOnce = 100;
+
+function* rehash<Item>(tree: Tree<Item>): Steps<string> {
+  const { nodes, changes } = tree;
+  tree.changes = [];
+  const depth = Math.max(0, Math.ceil(Math.log2(changes.length / appliedAtOnce)));
+  // The changes in each subtree at that depth form a linked list of their positions, which -1 ends.
+  const firsts = new Int32Array(2 ** depth).fill(-1);
+  const nexts = new Int32Array(changes.length);
+  for (let at = changes.length - 1; at >= 0; at -= 1) {
+    const prefix = nodes.prefixOf(-Math.abs(changes[at] ?? none));
+    const subtree = depth === 0 ? 0 : prefix >>> (prefixBits - depth);
+    nexts[at] = firsts[subtree] ?? -1;
+    firsts[subtree] = at;
+    if (at > 0 && at % groupedAtOnce === 0) yield;
+  }
+  for (const [subtree, first] of firsts.entries()) {
+    for (let at = first; at >= 0; at = nexts[at] ?? -1) {
+      const change = changes[at] ?? none;
+      if (isLeaf(change)) insertLeaf(tree, change);
+      else removeLeaf(tree, -change);
+    }
+    // The subtree's top may still get another parent, so it is hashed at the end.
+    const top = topOf(tree, subtree, depth);
+    if (nodes.isStale(top)) yield* hashStale(tree, [top], 1);
+    if (depth > 0) yield;
+  }
+  if (nodes.isStale(tree.root)) yield* hashStale(tree, [tree.root], 0);
+  return tree.root === none ? emptyRoot : nodes.hashOf(tree.root);
+}
+
+/** The first node at or below `depth` on the path to a subtree. @param subtree the first `depth` bits of its keys */
+function topOf<Item>({ nodes, root }: Tree<Item>, subtree: number, depth: number): number {
   let node = root;
-  while (isBranch(node)) node = nodes.childOf(node, bitOf(keyHash, nodes.depthOf(node)));
+  while (isBranch(node) && nodes.depthOf(node) < depth) {
+    node = nodes.childOf(node, (subtree >>> (depth - 1 - nodes.depthOf(node))) & 1);
+  }
   return node;
 }
 
-function holdsKey<Item>(tree: Tree<Item>, leaf: number, keyHash: string, item: Item): boolean {
-  const { nodes, reader } = tree;
-  if (leaf === none || nodes.prefixOf(leaf) !== prefixOf(keyHash)) return false;
-  return reader.isSameKey(nodes.itemOf(leaf), item);
+/** Links a new leaf into the tree, in place of the one with the same key if there is one. */
+function insertLeaf<Item>(tree: Tree<Item>, leaf: number): void {
+  const { nodes } = tree;
+  const nearest = nearestLeaf(tree, leaf);
+  if (nearest === none || haveSameKey(tree, nearest, leaf)) {
+    link(tree, markPath(tree, leaf, keyHashBits), leaf, leaf);
+    if (nearest !== none) nodes.free(nearest);
+    return;
+  }
+  const depth = sharedBits(tree, nearest, leaf);
+  const parent = markPath(tree, leaf, depth);
+  const sibling = parent === none ? tree.root : childTowards(tree, parent, leaf);
+  // The sibling gets another parent, so its hash includes fewer branches with one child.
+  if (isBranch(sibling)) nodes.markStale(sibling);
+  const branch =
+    keyBitOf(tree, leaf, depth) === 0
+      ? nodes.addBranch(depth, leaf, sibling)
+      : nodes.addBranch(depth, sibling, leaf);
+  link(tree, parent, leaf, branch);
 }
 
-/** The number of leading bits that the hash of the leaf's key has in common with `keyHash`. */
-function sharedBits<Item>({ nodes, reader }: Tree<Item>, leaf: number, keyHash: string): number {
-  let bits = Math.clz32(nodes.prefixOf(leaf) ^ prefixOf(keyHash));
-  if (bits < prefixBits) return bits;
-  const other = reader.keyHashOf(nodes.itemOf(leaf));
-  while (bits < keyHashBits && bitOf(other, bits) === bitOf(keyHash, bits)) bits += 1;
+/** @param named a leaf outside the tree that names the key; it is freed as well */
+function removeLeaf<Item>(tree: Tree<Item>, named: number): void {
+  const { nodes } = tree;
+  const leaf = nearestLeaf(tree, named);
+  if (leaf !== none && haveSameKey(tree, leaf, named)) {
+    const parent = markPath(tree, leaf, keyHashBits);
+    if (parent === none) tree.root = none;
+    else {
+      const depth = nodes.depthOf(parent);
+      const sibling = nodes.childOf(parent, 1 - keyBitOf(tree, leaf, depth));
+      if (isBranch(sibling)) nodes.markStale(sibling);
+      link(tree, markPath(tree, leaf, depth), leaf, sibling);
+      nodes.free(parent);
+    }
+    nodes.free(leaf);
+  }
+  nodes.free(named);
+}
+
+/** @returns a leaf in the tree that shares the most leading bits with this one; `none` in an empty tree */
+function nearestLeaf<Item>(tree: Tree<Item>, leaf: number): number {
+  let node = tree.root;
+  while (isBranch(node)) node = childTowards(tree, node, leaf);
+  return node;
+}
+
+function haveSameKey<Item>({ nodes, reader }: Tree<Item>, older: number, newer: number): boolean {
+  if (nodes.prefixOf(older) !== nodes.prefixOf(newer)) return false;
+  return reader.isSameKey(nodes.itemOf(older), nodes.itemOf(newer));
+}
+
+/** A bit of the hash of a leaf's key. Bits beyond the prefix are rarely needed, and are computed again. */
+function keyBitOf<Item>({ nodes, reader }: Tree<Item>, leaf: number, bit: number): number {
+  if (bit >= prefixBits) return bitOf(reader.keyHashOf(nodes.itemOf(leaf)), bit);
+  return (nodes.prefixOf(leaf) >>> (prefixBits - 1 - bit)) & 1;
+}
+
+/** The number of leading bits that the hashes of two different keys have in common. */
+function sharedBits<Item>(tree: Tree<Item>, a: number, b: number): number {
+  let bits = Math.clz32(tree.nodes.prefixOf(a) ^ tree.nodes.prefixOf(b));
+  while (bits < keyHashBits && keyBitOf(tree, a, bits) === keyBitOf(tree, b, bits)) bits += 1;
   return bits;
 }
 
-/** Marks the branches on a key's path above `depth` as stale. @returns the last of them, or `none` */
-function markPath<Item>({ nodes, root }: Tree<Item>, keyHash: string, depth: number): number {
+/** Marks the branches on the path to a leaf's key above `depth` as stale. @returns the last of them, or `none` */
+function markPath<Item>(tree: Tree<Item>, leaf: number, depth: number): number {
+  const { nodes } = tree;
   let last = none;
-  for (let node = root; isBranch(node) && nodes.depthOf(node) < depth; ) {
+  for (let node = tree.root; isBranch(node) && nodes.depthOf(node) < depth; ) {
     nodes.markStale(node);
     last = node;
-    node = nodes.childOf(node, bitOf(keyHash, nodes.depthOf(node)));
+    node = childTowards(tree, node, leaf);
   }
   return last;
 }
 
-/** The child on a key's path. The root counts as the child of `none`. */
-function childTowards<Item>({ nodes, root }: Tree<Item>, parent: number, keyHash: string): number {
-  return parent === none ? root : nodes.childOf(parent, bitOf(keyHash, nodes.depthOf(parent)));
+function childTowards<Item>(tree: Tree<Item>, branch: number, leaf: number): number {
+  return tree.nodes.childOf(branch, keyBitOf(tree, leaf, tree.nodes.depthOf(branch)));
 }
 
-/** Replaces the child that `childTowards` returns. */
-function link<Item>(tree: Tree<Item>, parent: number, keyHash: string, child: number): void {
+/** Replaces the parent's child on the path to a leaf's key. The root counts as the child of `none`. */
+function link<Item>(tree: Tree<Item>, parent: number, leaf: number, child: number): void {
   if (parent === none) tree.root = child;
-  else tree.nodes.setChild(parent, bitOf(keyHash, tree.nodes.depthOf(parent)), child);
-}
-
-/** Takes about 0.1 ms. */
-const branchesAtOnce = 100;
-
-function* rehash<Item>(tree: Tree<Item>): Steps<string> {
-  const { nodes, root } = tree;
-  const path = nodes.isStale(root) ? [root] : [];
-  while (!rehashSome(tree, path)) yield;
-  return root === none ? emptyRoot : nodes.hashOf(root);
+  else tree.nodes.setChild(parent, keyBitOf(tree, leaf, tree.nodes.depthOf(parent)), child);
 }
 
 /**
  * Hashes stale branches, children before their parents.
  *
- * @param path the stale branches from the root down to the one to continue with
- * @returns whether none is left
+ * @param path stale branches, each a child of the one before
+ * @param keptCount how many branches at the start of the path stay stale; 0 only if it starts at the root
  */
-function rehashSome<Item>(tree: Tree<Item>, path: number[]): boolean {
+function* hashStale<Item>(tree: Tree<Item>, path: number[], keptCount: number): Steps<void> {
+  while (!hashSome(tree, path, keptCount)) yield;
+}
+
+/** @returns whether none is left */
+function hashSome<Item>(tree: Tree<Item>, path: number[], keptCount: number): boolean {
   const { nodes } = tree;
   for (let hashed = 0; hashed < branchesAtOnce; ) {
     const branch = path.at(-1);
@@ -187,6 +235,7 @@ function rehashSome<Item>(tree: Tree<Item>, path: number[]): boolean {
       path.push(next);
       continue;
     }
+    if (path.length === keptCount) return true;
     path.pop();
     const parent = path.at(-1);
     const depth = parent === undefined ? 0 : nodes.depthOf(parent) + 1;
@@ -200,8 +249,8 @@ function rehashSome<Item>(tree: Tree<Item>, path: number[]): boolean {
 function hashAtDepth<Item>(tree: Tree<Item>, branch: number, depth: number): string {
   const { nodes, sha256 } = tree;
   input[0] = 1;
-  nodes.copyHash(nodes.childOf(branch, 0), input, 1);
-  nodes.copyHash(nodes.childOf(branch, 1), input, 1 + hashBytes);
+  nodes.copyHash(nodes.childOf(branch, 0), inputWords, 1);
+  nodes.copyHash(nodes.childOf(branch, 1), inputWords, 1 + hashWords);
   let hash = sha256(input);
   for (let bit = nodes.depthOf(branch) - 1; bit >= depth; bit -= 1) {
     const isToRight = sharedBitOf(tree, branch, bit) === 1;
@@ -211,11 +260,10 @@ function hashAtDepth<Item>(tree: Tree<Item>, branch: number, depth: number): str
 }
 
 /** A bit before the branch's depth. It is the same for all keys below the branch. */
-function sharedBitOf<Item>({ nodes, reader }: Tree<Item>, branch: number, bit: number): number {
+function sharedBitOf<Item>(tree: Tree<Item>, branch: number, bit: number): number {
   let node = branch;
-  while (isBranch(node)) node = nodes.childOf(node, 0);
-  if (bit >= prefixBits) return bitOf(reader.keyHashOf(nodes.itemOf(node)), bit);
-  return (nodes.prefixOf(node) >>> (prefixBits - 1 - bit)) & 1;
+  while (isBranch(node)) node = tree.nodes.childOf(node, 0);
+  return keyBitOf(tree, node, bit);
 }
 
 function pathTo<Item>(tree: Tree<Item>, keyHash: string): TreePath {
@@ -264,7 +312,9 @@ export function rootOfPath(
 }
 
 // Reused by every call: nothing else runs between filling and hashing it.
-const input = new Uint8Array(1 + 2 * hashBytes);
+const inputWords = new Int32Array(1 + 2 * hashWords);
+/** The kind's byte is the last of the first word, so that the two hashes can be copied in words. */
+const input = new Uint8Array(inputWords.buffer, 3);
 
 function leafHash(sha256: Sha256, { keyHash, recordHash }: Leaf): string {
   return hashPair(sha256, 0, keyHash, recordHash);

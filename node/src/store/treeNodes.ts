@@ -17,17 +17,26 @@ const pageBits = 10;
 const pageSize = 1 << pageBits;
 const placeOf = (number: number): number => number & (pageSize - 1);
 
-/** Numbered slots, each with some integers and a hash. Freed slots are reused. */
+/** A hash is copied as this many 32-bit words. */
+export const hashWords = hashBytes / 4;
+
+/**
+ * Numbered slots, each with some integers and then a hash. They lie side by side, because most of a large tree is not in
+ * the processor's cache. Freed slots are reused.
+ */
 class Slots {
   readonly #fieldCount: number;
-  readonly #fields: Int32Array[] = [];
-  readonly #hashes: Uint8Array[] = [];
+  readonly #slotWords: number;
+  /** Two views of the same pages. */
+  readonly #words: Int32Array[] = [];
+  readonly #bytes: Uint8Array[] = [];
   #count = 1;
   /** Free slots are linked by their first fields. */
   #firstFree = none;
 
   constructor(fieldCount: number) {
     this.#fieldCount = fieldCount;
+    this.#slotWords = fieldCount + hashWords;
   }
 
   /** @returns the slot's number, from 1 */
@@ -37,9 +46,10 @@ class Slots {
       this.#firstFree = this.get(free, 0);
       return free;
     }
-    if (this.#count >>> pageBits === this.#fields.length) {
-      this.#fields.push(new Int32Array(pageSize * this.#fieldCount));
-      this.#hashes.push(new Uint8Array(pageSize * hashBytes));
+    if (this.#count >>> pageBits === this.#words.length) {
+      const page = new ArrayBuffer(4 * this.#slotWords * pageSize);
+      this.#words.push(new Int32Array(page));
+      this.#bytes.push(new Uint8Array(page));
     }
     this.#count += 1;
     return this.#count - 1;
@@ -51,15 +61,32 @@ class Slots {
   }
 
   get(slot: number, field: number): number {
-    return pageOf(this.#fields, slot)[placeOf(slot) * this.#fieldCount + field] ?? none;
+    return pageOf(this.#words, slot)[placeOf(slot) * this.#slotWords + field] ?? none;
   }
 
   set(slot: number, field: number, value: number): void {
-    pageOf(this.#fields, slot)[placeOf(slot) * this.#fieldCount + field] = value;
+    pageOf(this.#words, slot)[placeOf(slot) * this.#slotWords + field] = value;
   }
 
-  hashesOf(slot: number): Uint8Array {
-    return pageOf(this.#hashes, slot);
+  setHash(slot: number, hash: string): void {
+    const bytes = pageOf(this.#bytes, slot);
+    const start = 4 * this.#firstWordOfHash(slot);
+    for (let at = 0; at < hashBytes; at += 1) bytes[start + at] = hash.charCodeAt(at);
+  }
+
+  hashOf(slot: number): string {
+    const start = 4 * this.#firstWordOfHash(slot);
+    return textOf(pageOf(this.#bytes, slot), start, start + hashBytes);
+  }
+
+  copyHash(slot: number, to: Int32Array, toStart: number): void {
+    const words = pageOf(this.#words, slot);
+    const start = this.#firstWordOfHash(slot);
+    for (let at = 0; at < hashWords; at += 1) to[toStart + at] = words[start + at] ?? 0;
+  }
+
+  #firstWordOfHash(slot: number): number {
+    return placeOf(slot) * this.#slotWords + this.#fieldCount;
   }
 }
 
@@ -83,7 +110,7 @@ export class Nodes<Item> {
     const slot = this.#leaves.add();
     if (slot >>> pageBits === this.#items.length) this.#items.push(new Array(pageSize));
     this.#leaves.set(slot, 0, prefix);
-    this.setItem(-slot, item);
+    pageOf(this.#items, slot)[placeOf(slot)] = item;
     return -slot;
   }
 
@@ -116,10 +143,6 @@ export class Nodes<Item> {
     return item;
   }
 
-  setItem(leaf: number, item: Item): void {
-    pageOf(this.#items, -leaf)[placeOf(-leaf)] = item;
-  }
-
   /** @param side 0 for the left child, 1 for the right one */
   childOf(branch: number, side: number): number {
     return this.#branches.get(branch, side);
@@ -144,25 +167,19 @@ export class Nodes<Item> {
 
   /** Afterwards the node is not stale. */
   setHash(node: number, hash: string): void {
-    const hashes = this.#hashesOf(node);
-    const start = startOf(node);
-    for (let at = 0; at < hashBytes; at += 1) hashes[start + at] = hash.charCodeAt(at);
+    this.#slotsOf(node).setHash(Math.abs(node), hash);
     if (isBranch(node)) this.#branches.set(node, depthField, this.depthOf(node));
   }
 
   hashOf(node: number): string {
-    return textOf(this.#hashesOf(node), startOf(node), startOf(node) + hashBytes);
+    return this.#slotsOf(node).hashOf(Math.abs(node));
   }
 
-  copyHash(node: number, to: Uint8Array, toStart: number): void {
-    const hashes = this.#hashesOf(node);
-    const start = startOf(node);
-    for (let at = 0; at < hashBytes; at += 1) to[toStart + at] = hashes[start + at] ?? 0;
+  copyHash(node: number, to: Int32Array, toStart: number): void {
+    this.#slotsOf(node).copyHash(Math.abs(node), to, toStart);
   }
 
-  #hashesOf(node: number): Uint8Array {
-    return isBranch(node) ? this.#branches.hashesOf(node) : this.#leaves.hashesOf(-node);
+  #slotsOf(node: number): Slots {
+    return isBranch(node) ? this.#branches : this.#leaves;
   }
 }
-
-const startOf = (node: number): number => placeOf(Math.abs(node)) * hashBytes;

@@ -117,7 +117,10 @@ test("with four thousand keys a proof has about fourteen hashes", () => {
 test("roots and paths follow the definition of the tree after every batch of changes", () => {
   const spread = fc.nat(40).map((number) => hashText(String(number)));
   const anyKey = fc.oneof(keyHash, spread);
-  const batch = fc.array(fc.record({ keyHash: anyKey, recordHash }), { maxLength: 20 });
+  const batch = fc.array(fc.record({ keyHash: anyKey, recordHash }), {
+    maxLength: 80,
+    size: "max",
+  });
   fc.assert(
     fc.property(fc.array(batch, { maxLength: 5 }), anyKey, (changes, asked) => {
       const tree = treeOf(sha256Bytes);
@@ -130,7 +133,7 @@ test("roots and paths follow the definition of the tree after every batch of cha
         expect(tree.pathTo(asked)).toEqual(definedPath(leaves, asked));
       }
     }),
-    { seed: 1, numRuns: 60 },
+    { seed: 1, numRuns: 12 },
   );
 });
 

@@ -31,7 +31,7 @@ const portions: Readonly<Record<string, Readonly<Record<string, number>>>> = {
   "store/store.ts": { writtenAtOnce: 4, changesAtOnce: 64 },
   "store/snapshot.ts": { recordsAtOnce: 8, visitedAtOnce: 8 },
   "store/stateHash.ts": { notedAtOnce: 8, hashedAtOnce: 4 },
-  "store/stateTree.ts": { branchesAtOnce: 8 },
+  "store/stateTree.ts": { appliedAtOnce: 4, branchesAtOnce: 8 },
   "storage/storeFiles/storeFiles.ts": { storedBytesMin: 4 },
   "storage/storeFiles/valueFiles.ts": { cacheBytes: 4_096 },
   "storage/storeFiles/valueAppender.ts": {
