@@ -80,6 +80,8 @@ export type LeaseTimes = {
   enterTerm(term: Term): void;
   /** Starts the lease's time again. @param ttl in seconds */
   renew(lease: Bytes, ttl: number): void;
+  /** The lease's record was deleted. Its time is counted until that is committed. */
+  noteRevoked(lease: Bytes): void;
   /** In seconds, rounded up; null if nobody counts the time. */
   remaining(lease: Bytes): number | null;
   /** The current lease time (leaseCheckpoints.ts). The first call of a term starts it at `storedMs`. */
@@ -88,6 +90,7 @@ export type LeaseTimes = {
 export const timeless: LeaseTimes = {
   enterTerm: () => undefined,
   renew: () => undefined,
+  noteRevoked: () => undefined,
   remaining: () => null,
   leaseTimeMs: (storedMs) => storedMs,
 };

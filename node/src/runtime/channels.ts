@@ -1,4 +1,5 @@
 /** Channels to other members: which ones this node needs, and the handling of their messages. */
+import { decodeRequest } from "../commands/request.ts";
 import type { Message, NoConfidence, Removal } from "../consensus/message.ts";
 import { confirmedReadIndex } from "../consensus/replication/reads.ts";
 import type { Boot, BootKey, MemberId } from "../consensus/state/ids.ts";
@@ -8,6 +9,7 @@ import { describe, reasonOf } from "../errors.ts";
 import { trackAttesting } from "./attesting.ts";
 import { CallError, type Calls } from "./calls/calls.ts";
 import { type CommandBudget, createCommandBudget } from "./calls/commandBudget.ts";
+import { answerKeepAlives, keepAliveService } from "./calls/keepAliveBatches.ts";
 import { clockService, confirmTime, encodeTime } from "./clock/clockMonitor.ts";
 import { statementOf } from "./contract/statements.ts";
 import type { Member, MemberOptions } from "./member.ts";
@@ -49,9 +51,9 @@ export function bootsInUse({ setup, peers, membership, view }: Replica): Readonl
 export function peerEventsFor(
   runner: Runner,
   calls: Calls,
-  options: MemberOptions & Pick<Member, "clock" | "peers" | "files" | "replicated">,
+  options: MemberOptions & Pick<Member, "clock" | "peers" | "files" | "replicated" | "execute">,
 ): PeerEvents {
-  const { log, hurryView, refreshView, recoverVoter, count } = options;
+  const { log, hurryView, refreshView, recoverVoter, count, execute } = options;
   const budget = createCommandBudget();
   const deliver = (from: Boot, message: Message) =>
     runner.input({ kind: "received", from, message });
@@ -98,7 +100,8 @@ export function peerEventsFor(
         const ready = confirmedReadIndex(runner.replica(), from, request.confirmedTerm);
         if (ready !== null) return { kind: "read-index", index: ready.index, term: ready.term };
       }
-      if (request.kind !== "service") return answer(runner, calls, budget, request);
+      if (request.kind !== "service") return answer({ runner, calls, execute }, budget, request);
+      if (request.service === keepAliveService) return answerKeepAlives(request.payload, execute);
       if (request.service === clockService)
         return { kind: "service", answer: encodeTime(options.clock) };
       if (request.service === filesService) {
@@ -120,10 +123,12 @@ async function answerOf(answering: Promise<Uint8Array>): Promise<PeerResponse> {
 }
 const reasonMax = 1_000;
 
+/** A longer command is not a keep-alive or a time-to-live. It waits for its turn as it is, outside the heap. */
+const decodedBytesMax = 1_024;
+
 /** Answers a client's call that another member has passed on. This node must be the leader. */
 async function answer(
-  runner: Runner,
-  calls: Calls,
+  { runner, calls, execute }: Pick<Member, "runner" | "calls" | "execute">,
   budget: CommandBudget,
   request: Exclude<PeerRequest, { kind: "service" }>,
 ): Promise<PeerResponse> {
@@ -135,9 +140,10 @@ async function answer(
     const { payload } = request;
     budget.take(payload.length);
     try {
-      const { index, term, result } = await calls.command((ticket) =>
-        runner.propose(ticket, payload),
-      );
+      const decoded = payload.length > decodedBytesMax ? null : decodeRequest(payload);
+      const { index, term, result } = await (decoded === null
+        ? calls.command((ticket) => runner.propose(ticket, payload))
+        : execute(decoded));
       return { kind: "committed", index, term, result: Buffer.from(result, "latin1") };
     } finally {
       budget.release(payload.length);

@@ -50,8 +50,10 @@ export const fixes: readonly Fix[] = [
     edits: [
       {
         file: "commands/etcd/leases.ts",
-        find: "renew(transaction, lease, ttl);",
-        replace: "",
+        find: "transaction.leaseTimes.renew(lease, ttl);\n  if (isLong(ttl)) recordGrant",
+        replace:
+          "if (transaction.leaseTimes.remaining(lease) === null) renew(transaction, lease, ttl);\n" +
+          "  if (isLong(ttl)) recordGrant",
       },
     ],
   },

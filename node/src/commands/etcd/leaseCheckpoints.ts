@@ -3,7 +3,8 @@
  *
  * "Lease time" is the sum of the times that leaders have counted on their monotonic clocks. It stands still between
  * two leaders, so it never runs faster than real time, and no wall clock affects it. The store holds one checkpoint of
- * it, and for each long lease the lease time of its last grant or renewal. An idle lease therefore costs no writes.
+ * it, and for each long lease a lease time that is not before its last grant or renewal. An idle lease therefore costs
+ * no writes. A renewal stores a time that lies ahead, so that the renewals until then cost none either.
  *
  * A leader of an earlier release renews leases without recording that. So a new leader uses the records only if the
  * checkpoint is from the term of the last command. Otherwise all leases count as renewed now.
@@ -14,6 +15,8 @@ import type { Lookup } from "./rights.ts";
 
 /** A change of leader adds up to this much to a long lease, beside the time without a leader. */
 export const checkpointEveryMs = 5_000;
+/** A long lease is written at most once in this time. Changes of leader add up to this much to one that was renewed. */
+const recordedAheadMs = 300_000;
 /** In seconds. A shorter lease gets its full time from each new leader. */
 const longTtlMin = 60;
 
@@ -62,12 +65,25 @@ export function isCheckpointDue(
   return stored?.term !== now.term || now.leaseTimeMs - stored.leaseTimeMs >= checkpointEveryMs;
 }
 
-/** The stored time may be later than the renewal, but never earlier. Renewals within one second share a write. */
+/** Many long leases are never renewed, so a grant stores the time to the second. */
+export function recordGrant(transaction: Transaction, lease: Bytes): void {
+  record(transaction, lease, 0);
+}
+
 export function recordRenewal(transaction: Transaction, lease: Bytes): void {
+  record(transaction, lease, recordedAheadMs);
+}
+
+function record(transaction: Transaction, lease: Bytes, aheadMs: number): void {
   const { leaseTimeMs } = updateCheckpoint(transaction);
-  if (leaseTimeMs < readRenewal(transaction.lookup, lease)) return;
-  const renewedMs = (Math.floor(leaseTimeMs / 1_000) + 1) * 1_000;
+  if (isRenewalRecorded(transaction.lookup, lease, leaseTimeMs)) return;
+  const renewedMs = (Math.floor(leaseTimeMs / 1_000) + 1) * 1_000 + aheadMs;
   transaction.put("system", renewalKeyOf(lease), bytesOf(String(renewedMs)));
+}
+
+/** Whether a later leader would honour a renewal at this lease time. */
+export function isRenewalRecorded(lookup: Lookup, lease: Bytes, leaseTimeMs: number): boolean {
+  return leaseTimeMs < readRenewal(lookup, lease);
 }
 
 export function forgetRenewal(transaction: Transaction, lease: Bytes): void {

@@ -4,7 +4,6 @@ import { EtcdError } from "../../commands/etcd/errors.ts";
 import { leaseBytesOf } from "../../commands/etcd/keyValues.ts";
 import { recordKeyOf } from "../../commands/etcd/leases.ts";
 import type { ValueOf } from "../../commands/etcd/message.ts";
-import { create } from "../../commands/etcd/message.ts";
 import { leaseKeepAliveRequest, leaseKeepAliveResponse } from "../../commands/etcd/schema.ts";
 import type { Bytes } from "../../store/bytes.ts";
 import { versionAt } from "../../store/keyspace.ts";
@@ -21,54 +20,68 @@ const messages = { request: leaseKeepAliveRequest, response: leaseKeepAliveRespo
 const waitingMax = 10_000;
 
 /** Anybody may ask. If a missing lease made a log entry, strangers could fill the log. */
-export async function lookFor(call: Call, lease: Bytes) {
+export async function lookFor(call: Call, leases: readonly Bytes[]) {
   const look = (consistency: "local" | "linearizable") =>
     call.service.store.read(
       consistency,
       ({ system }, at) => ({
-        isGranted: versionAt(system, recordKeyOf(lease), at.system) !== null,
+        areGranted: leases.map(
+          (lease) => versionAt(system, recordKeyOf(lease), at.system) !== null,
+        ),
         revision: at.data,
       }),
       { waitsForLeader: false },
     );
   const seen = await look("local");
-  return seen.isGranted ? seen : await withLeader(call, () => look("linearizable"));
+  return seen.areGranted.every(Boolean) ? seen : await withLeader(call, () => look("linearizable"));
 }
 
-export function keepAlive(call: Call, answers: Answers<Response>): Conversation<Request> {
-  // One after the other, so that answers come in the order of the requests.
-  let last: Promise<void> = Promise.resolve();
-  let waiting = 0;
+/** Requests of one client that are handled together, so that they share the leader's confirmation. */
+const batchMax = 256;
 
-  async function renew(request: Request): Promise<void> {
-    // This ends the wait at a member that is cut off. The client then renews its lease elsewhere.
-    const signal = AbortSignal.any([nodeSignalOf(call.signal), AbortSignal.timeout(callMsMax)]);
-    const { isGranted, revision } = await lookFor({ ...call, signal }, leaseBytesOf(request.ID));
-    if (!isGranted) {
-      const none = { ID: request.ID, header: headerOf(call, revision) };
-      answers.send(create(leaseKeepAliveResponse, none));
-      return;
+export function keepAlive(call: Call, answers: Answers<Response>): Conversation<Request> {
+  const waiting: Request[] = [];
+  // One batch after the other, so that answers come in the order of the requests.
+  let working: Promise<void> | null = null;
+
+  async function renewWaiting(): Promise<void> {
+    try {
+      while (waiting.length > 0) {
+        // This ends the wait at a member that is cut off. The client then renews its lease elsewhere.
+        const signal = AbortSignal.any([nodeSignalOf(call.signal), AbortSignal.timeout(callMsMax)]);
+        const responses = await renewAll({ ...call, signal }, waiting.splice(0, batchMax));
+        for (const response of responses) answers.send(response);
+      }
+    } catch (error) {
+      waiting.length = 0;
+      answers.end(error);
     }
-    const answer = await command({ ...call, signal }, "etcd/lease-keep-alive", messages, request);
-    const header = headerOf(call, answer.header?.revision ?? 0);
-    answers.send(create(leaseKeepAliveResponse, { ...answer, header }));
+    working = null;
   }
 
   return {
     receive(request) {
-      waiting += 1;
-      if (waiting > waitingMax) {
+      if (waiting.length >= waitingMax) {
         answers.end(new EtcdError("tooManyRequests"));
         return;
       }
-      last = last
-        .then(() => renew(request))
-        .catch((error: unknown) => answers.end(error))
-        .finally(() => {
-          waiting -= 1;
-        });
+      waiting.push(request);
+      // Starts after the other requests that have arrived with this one.
+      working ??= Promise.resolve().then(renewWaiting);
     },
     drained: () => undefined,
-    finished: () => void last.then(() => answers.end()),
+    finished: () => void Promise.resolve(working).then(() => answers.end()),
   };
+}
+
+async function renewAll(call: Call, requests: readonly Request[]): Promise<Response[]> {
+  const leases = requests.map(({ ID }) => leaseBytesOf(ID));
+  const { areGranted, revision } = await lookFor(call, leases);
+  const renewals = requests.map(async (request, at) => {
+    const { ID } = request;
+    if (!areGranted[at]) return { header: headerOf(call, revision), ID, TTL: 0 };
+    const { header, TTL } = await command(call, "etcd/lease-keep-alive", messages, request);
+    return { header: headerOf(call, header?.revision ?? 0), ID, TTL };
+  });
+  return await Promise.all(renewals);
 }

@@ -162,6 +162,23 @@ test("a lease's end does not overtake the keep-alive that was sent before it", a
   expect(decode(schema.leaseKeepAliveResponse, renewed)).toMatchObject({ ID: 7n, TTL: 60 });
 });
 
+test("keep-alives that are sent together are answered in their order", async () => {
+  const { session } = await open();
+  const grant = messageOf(schema.leaseGrantRequest, { ID: 7n, TTL: 60 });
+  await call(session, "etcdserverpb.Lease/LeaseGrant", grant);
+  const ids = Array.from({ length: 300 }, (_, at) => (at % 3 === 0 ? 7n : BigInt(100 + at)));
+  const requests = ids.map((ID) => messageOf(schema.leaseKeepAliveRequest, { ID }));
+  const keeping = begin(session, "etcdserverpb.Lease/LeaseKeepAlive");
+  const bytes = Buffer.concat(await keeping.end(Buffer.concat(requests)).toArray());
+  const answers: unknown[] = [];
+  for (let at = 0; at < bytes.length; ) {
+    const end = at + 5 + bytes.readUInt32BE(at + 1);
+    answers.push(decode(schema.leaseKeepAliveResponse, bytes.subarray(at + 5, end)));
+    at = end;
+  }
+  expect(answers).toMatchObject(ids.map((ID) => ({ ID, TTL: ID === 7n ? 60 : 0 })));
+});
+
 test("probes and load balancers learn whether the node serves", async () => {
   const health = { ok: true, reason: "no leader" };
   const { session, url, port } = await open({ health: () => ({ ...health }) });

@@ -117,14 +117,16 @@ test.each([false, true])(
   },
 );
 
-test("a long lease counts from its last renewal at the former leader", () => {
+test("a long lease counts from five minutes after its renewal, however often the leader changes", () => {
   const { grant, keepAlive, pass, changeLeader, timeToLive } = createCluster();
   grant(7n, 600);
   pass(500);
   keepAlive(7n);
-  pass(101);
-  changeLeader();
-  expect(timeToLive(7n)).toBe(501);
+  for (const expected of [600, 600, 600, 501, 401]) {
+    pass(101);
+    changeLeader();
+    expect(timeToLive(7n)).toBe(expected);
+  }
 });
 
 test("a long lease has its full time again after a leader of an earlier release", () => {

@@ -3,7 +3,8 @@
  *
  * A write must get the model's response. A read must match the model at the revision in its header. If it is
  * linearizable, that revision is at least the newest that was committed when the call began. Otherwise it is at least
- * the newest from which the same member has answered, even before a restart.
+ * the newest from which the same member has answered, even before a restart. A keep-alive or time-to-live usually has
+ * no entry, so it must match the model at some moment during the call.
  */
 import { isDeepStrictEqual } from "node:util";
 import { letterAt } from "../../names.ts";
@@ -32,13 +33,26 @@ export type Call = {
   readonly revisionMin: number;
   /** How far history was certainly compacted when it began. */
   readonly compactedMin: number;
-  /** The model's response each time that it was committed. Only calls that write nothing may be repeated. */
+  /** The model's response, once the call is committed. */
   readonly expected: (Result | Refusal)[];
-  /** For a call about a lease: whether the lease was missing at some time during the call. */
-  mayLackLease: boolean;
-  /** For a call about a lease: the earliest time at which the lease could end when the call was committed. */
-  leaseEndMs: number;
+  /** For a keep-alive or time-to-live, which need no entry: each state that its lease had during the call. */
+  readonly leaseStates: LeaseState[];
   isDeclined: boolean;
+};
+
+/** One grant of a lease's id. */
+type Grant = {
+  /** The latest end that the grant or a renewal promised, counted from when the client sent it. */
+  promisedMs: number;
+  /** When its expiry was committed; null until then, or if a client revoked it. */
+  expiredMs: number | null;
+};
+
+type LeaseState = {
+  /** null while the lease does not exist. */
+  readonly grant: Grant | null;
+  readonly promisedMs: number;
+  readonly response: Result | Refusal;
 };
 
 /** The store's documented estimate for a key is 300 bytes and its content. A key on a lease counts twice. */
@@ -53,8 +67,8 @@ export class Oracle {
   readonly #open = new Set<Call>();
   /** By site: the newest revision from which its member has answered. */
   readonly #answeredFrom = new Map<number, number>();
-  /** By lease: the end that its grant or last renewal promised, counted from when the client sent it. */
-  readonly #leaseEndsMs = new Map<number, number>();
+  /** By lease: its newest grant. */
+  readonly #grants = new Map<number, Grant>();
 
   constructor(quotaBytes: number) {
     this.#quotaBytes = quotaBytes;
@@ -83,12 +97,12 @@ export class Oracle {
       revisionMin: isLocal ? this.answeredFrom(site) : model.revision,
       compactedMin: isLocal ? 0 : model.compacted,
       expected: [],
-      mayLackLease: "lease" in request && !model.leases.has(request.lease ?? 0),
-      leaseEndMs: 0,
+      leaseStates: [],
       isDeclined: false,
     };
     this.#calls.push(call);
     this.#open.add(call);
+    this.#noteLeaseState(call);
     note(() => `${describeCall(call)} begins`);
     return call;
   }
@@ -97,7 +111,7 @@ export class Oracle {
     const { model } = this;
     const before = model.revision;
     const call = number === null ? undefined : this.#calls[number];
-    if (call !== undefined) this.#execute(call, changesKeys);
+    if (call !== undefined && !isRepeatable(call)) this.#execute(call, changesKeys);
     if (expiredLease !== null) this.#expire(expiredLease);
     if (compactsTo > model.compacted) {
       if (this.#quotaBytes === Number.POSITIVE_INFINITY) {
@@ -105,10 +119,7 @@ export class Oracle {
       }
       model.compacted = Math.min(compactsTo, before);
     }
-    for (const open of this.#open) {
-      const { request } = open;
-      open.mayLackLease ||= "lease" in request && !model.leases.has(request.lease ?? 0);
-    }
+    for (const open of this.#open) this.#noteLeaseState(open);
     note(() => `entry ${index} is committed: call ${number}, revision ${model.revision}`);
   }
 
@@ -118,18 +129,17 @@ export class Oracle {
     if ("unknown" in outcome) return;
     if ("declined" in outcome) {
       call.isDeclined = true;
-      if (call.expected.length > 0 && !isRepeatable(call)) throw tookEffect(call);
+      if (call.expected.length > 0) throw tookEffect(call);
     } else if (isReadOnly(call.request)) this.#checkRead(call, call.request, outcome);
+    else if (isRepeatable(call)) this.#checkLeaseCall(call, outcome);
     else this.#checkWrite(call, outcome);
   }
 
   #execute(call: Call, changesKeys: boolean): void {
     const { model } = this;
     const { request, expected } = call;
-    if (!isRepeatable(call)) {
-      if (call.isDeclined) throw tookEffect(call);
-      if (expected.length > 0) throw new Violation("a call is executed once", describeCall(call));
-    }
+    if (call.isDeclined) throw tookEffect(call);
+    if (expected.length > 0) throw new Violation("a call is executed once", describeCall(call));
     if (!changesKeys && this.#wouldPut(request)) {
       this.#requireFull(call);
       expected.push({ refused: refusals.noSpace });
@@ -137,12 +147,19 @@ export class Oracle {
     }
     const result = model.execute(request);
     expected.push(result);
-    if (!("ttl" in result) || !("lease" in request) || request.lease === undefined) return;
-    const formerMs = request.kind === "grant" ? 0 : (this.#leaseEndsMs.get(request.lease) ?? 0);
-    const renewedMs =
-      request.kind === "time-to-live" ? 0 : call.begunMs + (result.ttl ?? 0) * 1_000;
-    call.leaseEndMs = Math.max(formerMs, renewedMs);
-    this.#leaseEndsMs.set(request.lease, call.leaseEndMs);
+    if (request.kind !== "grant" || "refused" in result) return;
+    const promisedMs = call.begunMs + request.ttl * 1_000;
+    this.#grants.set(request.lease, { promisedMs, expiredMs: null });
+  }
+
+  #noteLeaseState({ request, leaseStates }: Call): void {
+    if (request.kind !== "keep-alive" && request.kind !== "time-to-live") return;
+    const { model } = this;
+    const grant = (model.leases.has(request.lease) && this.#grants.get(request.lease)) || null;
+    // A renewal that was answered after this call began may come after it.
+    const earlier = leaseStates.find((state) => state.grant === grant);
+    const promisedMs = (earlier ?? grant)?.promisedMs ?? 0;
+    leaseStates.push({ grant, promisedMs, response: model.execute(request) });
   }
 
   #wouldPut(request: Request): boolean {
@@ -168,7 +185,9 @@ export class Oracle {
   }
 
   #expire(lease: number): void {
-    const leftMs = (this.#leaseEndsMs.get(lease) ?? 0) - nowMs();
+    const grant = this.#grants.get(lease);
+    if (grant !== undefined) grant.expiredMs = nowMs();
+    const leftMs = (grant?.promisedMs ?? 0) - nowMs();
     note(() => `lease ${lease} expires`);
     if (leftMs > 0) {
       throw new Violation("no lease ends early", `lease ${lease} had ${Math.ceil(leftMs)} ms left`);
@@ -176,19 +195,44 @@ export class Oracle {
     this.model.execute({ kind: "revoke", lease });
   }
 
-  #checkWrite(call: Call, outcome: (Result | Refusal) & { remainingSeconds?: number }): void {
+  #checkWrite(call: Call, response: Result | Refusal): void {
+    if (isDeepStrictEqual(call.expected[0], response)) return;
+    const difference = describeDifference(call.expected[0], response);
+    throw new Violation("a write gets etcd's response", `${describeCall(call)}: ${difference}`);
+  }
+
+  /** The response must match a state of the lease during the call. A renewal's promise holds for that grant. */
+  #checkLeaseCall(call: Call, outcome: (Result | Refusal) & { remainingSeconds?: number }): void {
     const { remainingSeconds, ...response } = outcome;
-    // A member answers by itself that a lease does not exist.
-    if (isRepeatable(call) && call.mayLackLease && "ttl" in response && response.ttl === 0) return;
-    if (!call.expected.some((expected) => isDeepStrictEqual(expected, response))) {
-      const difference = describeDifference(call.expected.at(-1), response);
-      throw new Violation("a write gets etcd's response", `${describeCall(call)}: ${difference}`);
+    const { request, leaseStates, begunMs } = call;
+    const wrong = (invariant: string, detail: string) =>
+      new Violation(invariant, `${describeCall(call)}: ${detail}`);
+    const hasRevision = ({ response: state }: LeaseState) =>
+      "revision" in state && "revision" in response && state.revision === response.revision;
+    // A keep-alive's header is filled in after the renewal, when the lease may have been revoked.
+    const matching = leaseStates.filter((state) =>
+      request.kind === "keep-alive"
+        ? isDeepStrictEqual({ ...state.response, revision: 0 }, { ...response, revision: 0 })
+        : isDeepStrictEqual(state.response, response),
+    );
+    if (matching.length === 0 || !leaseStates.some(hasRevision) || "refused" in response) {
+      const difference = describeDifference(leaseStates.at(-1)?.response, response);
+      throw wrong("a call about a lease gets etcd's response", difference);
     }
-    if (remainingSeconds !== undefined && call.expected.length === 1) {
-      if (nowMs() + (remainingSeconds + 1) * 1_000 >= call.leaseEndMs) return;
-      const detail = `${describeCall(call)}: ${remainingSeconds} s left, expected more`;
-      throw new Violation("no lease ends early", detail);
+    if (!response.ttl) return;
+    if (remainingSeconds !== undefined) {
+      const endMs = nowMs() + (remainingSeconds + 1) * 1_000;
+      if (matching.some(({ promisedMs }) => endMs >= promisedMs)) return;
+      throw wrong("no lease ends early", `${remainingSeconds} s left, expected more`);
     }
+    const promisedMs = begunMs + response.ttl * 1_000;
+    const grants = new Set(matching.flatMap(({ grant }) => grant ?? []));
+    const [renewed, ...others] = [...grants].filter(
+      ({ expiredMs }) => expiredMs === null || expiredMs >= promisedMs,
+    );
+    if (renewed === undefined) throw wrong("no lease ends early", "it has expired meanwhile");
+    // If the id was granted again during the call, it is not known which grant was renewed.
+    if (others.length === 0) renewed.promisedMs = Math.max(renewed.promisedMs, promisedMs);
   }
 
   #checkRead(call: Call, request: Range | Txn, outcome: Result | Refusal): void {

@@ -1,0 +1,73 @@
+/**
+ * A follower sends the keep-alives of one turn of the event loop to the leader in one request.
+ *
+ * The request names a service. A leader of an earlier release answers that it has no such service, and then gets each
+ * keep-alive as a command.
+ */
+import { z } from "zod";
+import type { Request } from "../../commands/request.ts";
+import { term } from "../../consensus/state/ids.ts";
+import { batched } from "../lib/batched.ts";
+import type { PeerRequest, PeerResponse } from "../ports.ts";
+import type { Placed } from "../service.ts";
+import { CallError } from "./calls.ts";
+
+export const keepAliveService = "dstack-cluster-keep-alives";
+export const keepAliveCommand = "etcd/lease-keep-alive";
+
+const batchMax = 256;
+/** The request and the response are JSON. Commands and results are etcd's messages, with one character per byte. */
+const commandsSchema = z.array(z.string()).max(batchMax);
+const resultsSchema = z.array(
+  z.object({ index: z.number(), term: z.number().transform(term), result: z.string() }),
+);
+
+export type KeepAliveForwarderOptions = {
+  /** Sends a request to the leader. @throws CallError */
+  readonly askLeader: (request: PeerRequest) => Promise<PeerResponse>;
+  readonly forwardAlone: (request: Request) => Promise<Placed>;
+  /** The error for a response without results. */
+  readonly toError: (response: PeerResponse) => Error;
+};
+
+export function createKeepAliveForwarder({
+  askLeader,
+  forwardAlone,
+  toError,
+}: KeepAliveForwarderOptions): (request: Request) => Promise<Placed> {
+  return batched<Request, Placed>(batchMax, async (requests) => {
+    const payload = encodeJson(requests.map(({ command }) => command));
+    const response = await askLeader({ kind: "service", service: keepAliveService, payload });
+    if (response.kind === "service") return resultsSchema.parse(decodeJson(response.answer));
+    const isUnknown = response.kind === "failed" && response.fault.code === "command.failed";
+    if (!isUnknown) throw toError(response);
+    return await Promise.all(requests.map((request) => forwardAlone(request)));
+  });
+}
+
+/** Runs at the leader. If one keep-alive fails, the follower gets its fault for all: they can be repeated. */
+export async function answerKeepAlives(
+  payload: Uint8Array,
+  execute: (request: Request) => Promise<Placed>,
+): Promise<PeerResponse> {
+  // Anyone who knows a lease may renew it, so the caller does not matter.
+  const renewals = commandsSchema
+    .parse(decodeJson(payload))
+    .map((command) =>
+      execute({ caller: null, service: keepAliveCommand, idempotencyKey: null, command }),
+    );
+  try {
+    return { kind: "service", answer: encodeJson(await Promise.all(renewals)) };
+  } catch (error) {
+    if (error instanceof CallError) return { kind: "failed", fault: error.fault };
+    throw error;
+  }
+}
+
+function encodeJson(value: unknown): Uint8Array {
+  return Buffer.from(JSON.stringify(value));
+}
+
+function decodeJson(bytes: Uint8Array): unknown {
+  return JSON.parse(Buffer.from(bytes).toString());
+}

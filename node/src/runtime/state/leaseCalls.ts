@@ -1,0 +1,149 @@
+/**
+ * Answers keep-alives and questions for a lease's time at the leader, without a log entry (protocol.md 9.4).
+ *
+ * The leader first renews the lease on its clock, and then confirms that it still leads in the same term. Any later
+ * leader therefore starts after the renewal, and gives a short lease its full time. For a long lease it goes by the
+ * stored record, so the answer also waits for a new record if the committed one does not cover the renewal.
+ *
+ * A call about a lease that is just being granted, revoked or expired goes through the log, which orders the two.
+ */
+import { EtcdError } from "../../commands/etcd/errors.ts";
+import { leaseBytesOf } from "../../commands/etcd/keyValues.ts";
+import { isLong, isRenewalRecorded, readCheckpoint } from "../../commands/etcd/leaseCheckpoints.ts";
+import { listFewKeysOn, recordKeyOf } from "../../commands/etcd/leases.ts";
+import { create } from "../../commands/etcd/message.ts";
+import { type Lookup, rightsOf } from "../../commands/etcd/rights.ts";
+import * as schema from "../../commands/etcd/schema.ts";
+import type { EtcdCommand } from "../../commands/etcd/storeHandlers.ts";
+import { decode, encodeText, MalformedError } from "../../commands/etcd/wire.ts";
+import type { Request } from "../../commands/request.ts";
+import type { Term } from "../../consensus/state/ids.ts";
+import { type Bytes, only } from "../../store/bytes.ts";
+import { bytesIn } from "../../store/codec.ts";
+import { versionAt } from "../../store/keyspace.ts";
+import type { Moment, Store } from "../../store/store.ts";
+import type { CallSignal, ReadIndex } from "../calls/calls.ts";
+import { batched } from "../lib/batched.ts";
+import { coalesce } from "../lib/coalesce.ts";
+import type { Placed } from "../service.ts";
+import type { LeaseClock } from "./leaseClock.ts";
+import type { Replicated } from "./replicated.ts";
+
+/** Executes a client's request at the leader. Rejects like a command or a linearizable read. */
+export type Execute = (request: Request, signal?: CallSignal) => Promise<Placed>;
+
+export type LeaseCallsOptions = {
+  readonly clock: LeaseClock;
+  readonly read: Replicated["read"];
+  /** The term in which this member leads; null if it does not, or has not applied all earlier terms. */
+  readonly ledTerm: () => Term | null;
+  /** Resolves when a quorum has confirmed this leader after the call, and all that was committed before is applied. */
+  readonly confirm: () => Promise<ReadIndex>;
+  /** Executes a request as a log entry. */
+  readonly commit: Execute;
+};
+
+type Context = LeaseCallsOptions & {
+  /** Resolves when the renewal's record is committed, which confirms the leader too. */
+  readonly record: (lease: Bytes) => Promise<ReadIndex>;
+};
+
+/** All other requests go straight to `commit`. */
+export function withLeaseCalls(options: LeaseCallsOptions): Execute {
+  const context = {
+    ...options,
+    confirm: coalesce(options.confirm),
+    record: createRecorder(options.commit),
+  };
+
+  async function answer(how: typeof keepAlive, request: Request, signal?: CallSignal) {
+    // The command's handler gives the refusal for a request that is denied or malformed.
+    const placed = await how(context, request).catch((error: unknown) => {
+      if (error instanceof EtcdError || error instanceof MalformedError) return null;
+      throw error;
+    });
+    return placed ?? (await options.commit(request, signal));
+  }
+
+  return (request, signal) => {
+    if (request.service === "etcd/lease-keep-alive") return answer(keepAlive, request, signal);
+    if (request.service === "etcd/lease-time-to-live") return answer(timeToLive, request, signal);
+    return options.commit(request, signal);
+  };
+}
+
+/** @returns null if the call must go through the log */
+async function keepAlive(context: Context, { command }: Request): Promise<Placed | null> {
+  const { clock, read } = context;
+  const { ID } = decode(schema.leaseKeepAliveRequest, bytesIn(command));
+  const lease = leaseBytesOf(ID);
+  const ledTerm = context.ledTerm();
+  if (ledTerm === null) return null;
+  clock.enterTerm(ledTerm);
+  const TTL = read((store, at) => findSettledTtl(store, at, lease));
+  // Once the time is over, the expiry may be half executed. That does not show in the lease's record.
+  if (TTL === null || clock.remaining(lease) === 0) return null;
+  clock.renew(lease, TTL);
+  const needsRecord =
+    isLong(TTL) && !read((_store, _at, lookup) => isCovered(clock, lookup, lease));
+  const { index, term } = await (needsRecord ? context.record(lease) : context.confirm());
+  if (term !== ledTerm) return null;
+  const header = create(schema.header, { revision: read((_store, at) => at.data) });
+  return { index, term, result: encodeText(schema.leaseKeepAliveResponse, { header, ID, TTL }) };
+}
+
+function isCovered(clock: LeaseClock, lookup: Lookup, lease: Bytes): boolean {
+  const leaseTimeMs = clock.leaseTimeMs(readCheckpoint(lookup)?.leaseTimeMs ?? 0);
+  return isRenewalRecorded(lookup, lease, leaseTimeMs);
+}
+
+/** @returns null if the call must go through the log */
+async function timeToLive(context: Context, { caller, command }: Request): Promise<Placed | null> {
+  const { clock, read } = context;
+  const { ID, keys: isWithKeys } = decode(schema.leaseTimeToLiveRequest, bytesIn(command));
+  const lease = leaseBytesOf(ID);
+  const { index, term } = await context.confirm();
+  if (term !== context.ledTerm()) return null;
+  clock.enterTerm(term);
+  return read((store, at, lookup) => {
+    const grantedTTL = findSettledTtl(store, at, lease);
+    // A new leader may not have started to count the lease's time.
+    const TTL = clock.remaining(lease);
+    const keys = isWithKeys ? listFewKeysOn(store.system, lease, at.system) : [];
+    if (grantedTTL === null || TTL === null || keys === null) return null;
+    if (isWithKeys) {
+      const rights = rightsOf(lookup, caller);
+      rights.requireUser();
+      for (const key of keys) rights.requireRead(only(key));
+    }
+    const header = create(schema.header, { revision: at.data });
+    const response = { header, ID, TTL, grantedTTL, keys };
+    return { index, term, result: encodeText(schema.leaseTimeToLiveResponse, response) };
+  });
+}
+
+/** The lease's seconds; null if it is missing or has ended, or if an uncommitted entry changes it. */
+function findSettledTtl({ system }: Store, at: Moment, lease: Bytes): number | null {
+  const newest = versionAt(system, recordKeyOf(lease), system.revision);
+  if (newest === null || newest.modRevision > at.system) return null;
+  const ttl = Number(newest.value);
+  return ttl > 0 ? ttl : null;
+}
+
+/** An entry with so many records takes about 3 ms to execute. */
+const recordedAtOnce = 256;
+const recordRenewals: EtcdCommand = "etcd/lease-record-renewals";
+
+/** The renewals of one turn of the event loop share entries. */
+function createRecorder(commit: Execute): Context["record"] {
+  return batched(recordedAtOnce, async (leases: readonly Bytes[]) => {
+    const command = leases.join("");
+    const placed = await commit({
+      caller: null,
+      service: recordRenewals,
+      idempotencyKey: null,
+      command,
+    });
+    return leases.map(() => placed);
+  });
+}

@@ -1,0 +1,51 @@
+import { expect, test } from "vitest";
+import type { Request } from "../../../../node/src/commands/request.ts";
+import { term } from "../../../../node/src/consensus/state/ids.ts";
+import { CallError } from "../../../../node/src/runtime/calls/calls.ts";
+import {
+  answerKeepAlives,
+  createKeepAliveForwarder,
+  keepAliveCommand,
+} from "../../../../node/src/runtime/calls/keepAliveBatches.ts";
+import type { PeerResponse } from "../../../../node/src/runtime/ports.ts";
+
+const commands = Array.from({ length: 300 }, (_, at) => String.fromCharCode(8, at % 256, at >> 8));
+const echo = async ({ command }: Request) => ({ index: 5, term: term(2), result: command });
+
+async function forwardAll(leader: (payload: Uint8Array) => Promise<PeerResponse>) {
+  const sent = { batches: 0, alone: 0 };
+  const forward = createKeepAliveForwarder({
+    askLeader(request) {
+      sent.batches += 1;
+      return request.kind === "service" ? leader(request.payload) : expect.fail(request.kind);
+    },
+    forwardAlone(request) {
+      sent.alone += 1;
+      return echo(request);
+    },
+    toError: (response) => new Error(JSON.stringify(response)),
+  });
+  const placed = await Promise.all(
+    commands.map((command) =>
+      forward({ caller: null, service: keepAliveCommand, idempotencyKey: null, command }),
+    ),
+  );
+  return { ...sent, results: placed.map(({ result }) => result) };
+}
+
+test("the keep-alives of one turn share requests to the leader, and each gets its own result", async () => {
+  const forwarded = await forwardAll((payload) => answerKeepAlives(payload, echo));
+  expect(forwarded).toEqual({ batches: 2, alone: 0, results: commands });
+});
+
+test("a leader of an earlier release gets each keep-alive as a command", async () => {
+  const reason = "no service dstack-cluster-keep-alives answers here";
+  const refusal: PeerResponse = { kind: "failed", fault: { code: "command.failed", reason } };
+  expect(await forwardAll(async () => refusal)).toMatchObject({ alone: 300, results: commands });
+});
+
+test("a leader's fault reaches the follower", async () => {
+  const deposed = () => Promise.reject(new CallError({ code: "leader.unknown" }, "deposed"));
+  const forwarded = forwardAll((payload) => answerKeepAlives(payload, deposed));
+  await expect(forwarded).rejects.toThrow("leader.unknown");
+});
