@@ -337,3 +337,53 @@ test("8.1 a chunk does not show its leader to be active: only an append says so"
   const second = step(step(first, hear(a, told)).replica, hear(a, chunk)).replica;
   expect(second.following).toMatchObject({ leader: a, active: true });
 });
+
+/** The follower `c` has been offered a snapshot that names files. */
+function offerFiles() {
+  const cluster = serving([a, b, c], { retainedEntries: 0, namesFiles: () => true });
+  cluster.cut(c);
+  cluster.take(a, propose(1, 2));
+  cluster.deliver();
+  cluster.take(a, captured(3));
+  const reject = { kind: "reject", term: term(1), status: "normal", hint: 1, round: 0 } as const;
+  const [chunk] = messagesOf(cluster.take(a, hear(c, reject)), "snapshot-chunk", c);
+  if (chunk === undefined) throw new Error("expected a chunk");
+  const effects = cluster.take(c, hear(a, chunk));
+  const [fetching] = ofKind(effects, "fetch-files");
+  if (fetching === undefined) throw new Error("expected the files to be fetched");
+  const report = (isWhole: boolean, of = fetching.state) =>
+    cluster.take(c, { kind: "files-fetched", state: of, isWhole });
+  return { cluster, chunk, effects, report };
+}
+
+test("6.4 a snapshot is installed and confirmed only when its files have arrived", () => {
+  const { cluster, chunk, effects, report } = offerFiles();
+  const early = [...effects, ...cluster.take(c, hear(a, chunk)), ...report(true, state)];
+  expect([...ofKind(early, "restore"), ...messagesOf(early, "ack", a)]).toEqual([]);
+  const done = report(true);
+  expect(ofKind(done, "restore")).toMatchObject([{ snapshot: { at: { index: 3 }, state } }]);
+  expect(messagesOf(done, "ack", a)).toMatchObject([{ matchIndex: 3 }]);
+});
+
+test("6.4 files that did not arrive are fetched again at the next offer", () => {
+  const { cluster, chunk, report } = offerFiles();
+  expect([...report(false), ...report(true)]).toEqual([]);
+  expect(ofKind(cluster.take(c, hear(a, chunk)), "fetch-files")).toHaveLength(1);
+});
+
+test("6.4 a snapshot is not installed if its leader was replaced while the files arrived", () => {
+  const { cluster, report } = offerFiles();
+  cluster.take(c, { kind: "view", view: viewOf(roster, 2, b) });
+  const claim = { term: term(2), mandate: mandate(2), rosterHash: roster.hash };
+  cluster.take(c, hear(b, { kind: "prepare", ...claim }));
+  expect(ofKind(report(true), "restore")).toEqual([]);
+});
+
+test("6.5 a snapshot replaces one of the same index", () => {
+  const cluster = serving([a, b, c]);
+  cluster.take(a, propose(1));
+  cluster.deliver();
+  cluster.take(a, captured(2));
+  expect(ofKind(cluster.take(a, captured(2, Uint8Array.of(7))), "persist")).toHaveLength(1);
+  expect(cluster.replica(a).snapshot?.state).toEqual(Uint8Array.of(7));
+});

@@ -1,0 +1,71 @@
+import { readFileSync, rmSync, truncateSync } from "node:fs";
+import { expect, test } from "vitest";
+import { flipBit } from "../sample.ts";
+import { makeValue, openMember, putOf, restart } from "./member.ts";
+
+type Place = { readonly path: string; readonly offset: number };
+
+/** Two members with the same keys. The first has restarted after `damage` to the value of `b`. */
+async function startDamaged(damage: (place: Place) => void) {
+  const [before, other] = [await openMember(), await openMember()];
+  before.followers.push(other.machine);
+  for (const key of ["a", "b", "c"]) await before.put(key, makeValue(key));
+  const place = before.placeOf("b");
+  await before.snapshot();
+  const intact = readFileSync(place.path);
+  const member = await restart(before, () => damage(place));
+  return { member, other, place, intact };
+}
+
+const flip = ({ path, offset }: Place) => flipBit(path, offset + 100);
+
+test.each<[string, (place: Place) => void]>([
+  ["a flipped bit in a value", flip],
+  ["a flipped bit in a salt", ({ path, offset }) => flipBit(path, offset)],
+  ["a file that is cut off", ({ path, offset }) => truncateSync(path, offset + 5)],
+  ["a missing file", ({ path }) => rmSync(path)],
+])("%s is reported, and repaired from another member", async (_, damage) => {
+  const { member, other, place, intact } = await startDamaged(damage);
+  member.others.push(() => Promise.reject(new Error("down")), other.answer);
+  for (const key of ["b", "a", "c"]) expect(await member.read(key)).toBe(makeValue(key));
+  expect(readFileSync(place.path)).toEqual(intact);
+  expect(member.counted).toEqual(
+    expect.arrayContaining(["values_damaged_total", "values_repaired_total"]),
+  );
+  expect(member.lines).toMatchObject([{ level: "warn", fields: { file: place.path } }]);
+  expect(member.journal.recovered.damage).toBeUndefined();
+});
+
+test("the check after a start repairs a value that no client has read", async () => {
+  const { member, other, place, intact } = await startDamaged(flip);
+  member.others.push(other.answer);
+  member.files.maintain(member.machine.store());
+  await expect.poll(() => readFileSync(place.path).equals(intact)).toBe(true);
+});
+
+test("a value that no member supplies fails its own reads only, until one does", async () => {
+  const { member, other } = await startDamaged(flip);
+  await expect(member.read("b")).rejects.toThrow("the value written at revision 3 is damaged");
+  expect(await member.read("a")).toBe(makeValue("a"));
+  expect(member.files.usage().unavailableValues).toBe(1);
+  member.others.push(other.answer);
+  await expect.poll(() => member.read("b")).toBe(makeValue("b"));
+  expect(member.files.usage().unavailableValues).toBe(0);
+});
+
+test("a wrong value from another member is not accepted", async () => {
+  const { member } = await startDamaged(flip);
+  const liar = await openMember();
+  for (const key of ["a", "b"]) await liar.put(key, makeValue("wrong"));
+  member.others.push(liar.answer);
+  await expect(member.read("b")).rejects.toMatchObject({ fault: { code: "value.unavailable" } });
+});
+
+test("a write that needs a lost value changes nothing, and a plain put replaces it", async () => {
+  const { member } = await startDamaged(flip);
+  const success = [putOf("a", "1"), putOf("b", "2", { prev_kv: true })];
+  await expect(member.transact({ success })).rejects.toThrow("is damaged");
+  expect(await member.read("a")).toBe(makeValue("a"));
+  await member.put("b", "new");
+  expect(await member.read("b")).toBe("new");
+});

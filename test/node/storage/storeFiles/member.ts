@@ -1,0 +1,181 @@
+/** A state machine with its journal and files in a real directory, without the protocol. */
+import { readdirSync, statSync } from "node:fs";
+import { join } from "node:path";
+import { raiseRequest, withManifests } from "../../../../node/src/commands/clusterVersion.ts";
+import { create } from "../../../../node/src/commands/etcd/message.ts";
+import * as schema from "../../../../node/src/commands/etcd/schema.ts";
+import { decode, encodeText } from "../../../../node/src/commands/etcd/wire.ts";
+import type { Quota } from "../../../../node/src/commands/quota.ts";
+import { encodeRequest } from "../../../../node/src/commands/request.ts";
+import { createStateMachine } from "../../../../node/src/commands/stateMachine.ts";
+import { hash, term } from "../../../../node/src/consensus/state/ids.ts";
+import type { Snapshot } from "../../../../node/src/consensus/state/snapshot.ts";
+import { inTurns } from "../../../../node/src/runtime/lib/inTurns.ts";
+import type { Peers } from "../../../../node/src/runtime/ports.ts";
+import {
+  answerFileRequest,
+  createFileClient,
+} from "../../../../node/src/runtime/state/fileRequests.ts";
+import type { JournalOptions } from "../../../../node/src/storage/journal.ts";
+import { bytesOf, startingWith } from "../../../../node/src/store/bytes.ts";
+import { bytesIn } from "../../../../node/src/store/codec.ts";
+import { versionAt } from "../../../../node/src/store/keyspace.ts";
+import type { Steps } from "../../../../node/src/store/steps.ts";
+import { loadValues, StoredVersion } from "../../../../node/src/store/storedValues.ts";
+import { temporaryFolder } from "../../../support/folders.ts";
+import { storeOptions } from "../../../support/raising.ts";
+import { bootOf } from "../../consensus/support.ts";
+import { membership, openNoting, treeOf } from "../sample.ts";
+
+export type TestMember = Awaited<ReturnType<typeof openMember>>;
+
+export type MemberOptions = Pick<JournalOptions, "disk"> & {
+  readonly directory?: string;
+  readonly sealKey?: Uint8Array;
+  readonly quota?: Quota;
+  /** A new member begins with this cluster version. */
+  readonly version?: number;
+};
+
+/** Takes steps as a node does, and waits where they ask for it. */
+export function run<Result>(steps: Steps<Result>): Promise<Result> {
+  return new Promise((resolve, reject) => {
+    function* reporting(): Steps<void> {
+      try {
+        resolve(yield* steps);
+      } catch (error) {
+        reject(error);
+      }
+    }
+    inTurns(reporting(), () => undefined);
+  });
+}
+
+export const makeValue = (label: string, bytes = 1_000): string => label.padEnd(bytes, `.${label}`);
+
+export function putOf(key: string, value: string, more: Partial<schema.PutRequest> = {}) {
+  const request_put = create(schema.putRequest, {
+    key: bytesOf(key),
+    value: bytesOf(value),
+    ...more,
+  });
+  return create(schema.requestOp, { request_put });
+}
+
+export function deletionOf(key: string, more: Partial<schema.DeleteRangeRequest> = {}) {
+  const request_delete_range = create(schema.deleteRangeRequest, { key: bytesOf(key), ...more });
+  return create(schema.requestOp, { request_delete_range });
+}
+
+/** Restores the directory's snapshot, if it has one. */
+export async function openMember(options: MemberOptions = {}) {
+  const { directory = temporaryFolder(), sealKey = new Uint8Array(32).fill(1) } = options;
+  const opened = await openNoting(directory, options.disk ? { disk: options.disk } : {});
+  const { journal } = opened;
+  /** Each answers this member's requests. */
+  const others: ((payload: Uint8Array) => Promise<Uint8Array>)[] = [];
+  const request: Peers["request"] = async (to, asked) => {
+    const answer = others.find((_, slot) => bootOf(slot).member === to.member);
+    if (answer === undefined || asked.kind !== "service") throw new Error("no such member");
+    return { kind: "service", answer: await answer(asked.payload) };
+  };
+  const client = createFileClient(
+    () => ({ request }) as Peers,
+    () => others.map((_, slot) => bootOf(slot)),
+  );
+  const resident = [startingWith(bytesOf("service/"))];
+  const files = journal.openStoreFiles({ sealKey, resident, fetchValues: client.fetchValues });
+  const machine = createStateMachine({ ...storeOptions, ...options.quota, values: files.values });
+  const followers: ReturnType<typeof createStateMachine>[] = [];
+  let index = 0;
+
+  async function restore({ at, state }: Snapshot): Promise<void> {
+    const read = (older: Parameters<typeof files.read>[1]) => files.read({ at, state }, older);
+    if (!(await run(machine.restoreWith({ ...at, state }, read)))) throw new Error("unreadable");
+    files.noteRestored();
+    index = at.index;
+  }
+
+  /** @returns the result @throws the reason of a refusal */
+  async function execute(given: Uint8Array): Promise<string> {
+    const place = { index: index + 1, term: term(1), timeMs: 1_000 };
+    const proposed = await run(machine.proposeInSteps(given, place));
+    if (proposed.payload === null) throw new Error(JSON.stringify(proposed.fault));
+    index += 1;
+    for (const follower of followers) follower.apply({ ...place, payload: proposed.payload });
+    const outcome = machine.apply({ ...place, payload: proposed.payload });
+    if (outcome?.kind !== "applied") throw new Error(JSON.stringify(outcome));
+    return outcome.result;
+  }
+
+  const command = (service: string, text: string) =>
+    execute(encodeRequest({ caller: null, idempotencyKey: null, service, command: text }));
+
+  async function transact(txn: Partial<schema.TxnRequest>): Promise<schema.TxnResponse> {
+    const text = encodeText(schema.txnRequest, create(schema.txnRequest, txn));
+    return decode(schema.txnResponse, bytesIn(await command("etcd/txn", text)));
+  }
+
+  /** @returns null if the disk refuses it */
+  async function capture(): Promise<Snapshot | null> {
+    const at = { index, term: term(1), hash: hash(String(index).padStart(64, "0")) };
+    const state = await run(machine.captureWith((store, now) => files.write(store, now, at)));
+    return state && { at, membership, tree: treeOf(index), state };
+  }
+
+  const find = (key: string) => versionAt(machine.store().data, bytesOf(key), Infinity);
+  const member = {
+    ...opened,
+    directory,
+    files,
+    machine,
+    client,
+    others,
+    followers,
+    restore,
+    execute,
+    transact,
+    capture,
+    find,
+    put: (key: string, value: string) => transact({ success: [putOf(key, value)] }),
+    async compact(revision = machine.committed().data): Promise<void> {
+      const compaction = create(schema.compactionRequest, { revision });
+      await command("etcd/compact", encodeText(schema.compactionRequest, compaction));
+      while (!machine.tidy());
+    },
+    async read(key: string): Promise<string | null> {
+      await run(loadValues([find(key)]));
+      return find(key)?.value ?? null;
+    },
+    placeOf(key: string) {
+      const version = find(key);
+      if (!(version instanceof StoredVersion)) throw new Error(`expected ${key} in a file`);
+      return { path: join(directory, version.file.name), offset: version.offset };
+    },
+    async snapshot(): Promise<Snapshot> {
+      const snapshot = await capture();
+      if (snapshot === null) throw new Error("expected a snapshot");
+      await journal.write([{ kind: "snapshot", snapshot, keepAfter: index }]);
+      return snapshot;
+    },
+    answer: (payload: Uint8Array) =>
+      answerFileRequest(payload, { files, data: machine.store().data }),
+    list: (ending: string) => readdirSync(directory).filter((name) => name.endsWith(ending)),
+    measure: (ending: string): number =>
+      member.list(ending).reduce((sum, name) => {
+        return sum + (statSync(join(directory, name), { throwIfNoEntry: false })?.size ?? 0);
+      }, 0),
+  };
+  const { snapshot } = journal.recovered;
+  if (snapshot !== null) await restore(snapshot);
+  else await execute(raiseRequest(options.version ?? withManifests));
+  return member;
+}
+
+/** Takes a snapshot, and opens the directory again, with an empty cache. */
+export async function restart(member: TestMember, change: () => void = () => undefined) {
+  await member.snapshot();
+  await member.journal.close();
+  change();
+  return await openMember({ directory: member.directory });
+}

@@ -1,0 +1,84 @@
+import { expect, test } from "vitest";
+import type { Snapshot } from "../../../../node/src/consensus/state/snapshot.ts";
+import type { FetchPiece } from "../../../../node/src/runtime/state/storeFiles.ts";
+import { bootOf } from "../../consensus/support.ts";
+import { flipBit } from "../sample.ts";
+import { makeValue, openMember, run, type TestMember } from "./member.ts";
+
+const mebibyte = 1_048_576;
+
+async function startLeader(): Promise<{ leader: TestMember; snapshot: Snapshot }> {
+  const leader = await openMember();
+  for (let at = 0; at < 7; at += 1) await leader.put(`k${at}`, makeValue(`${at}`, 500_000));
+  return { leader, snapshot: await leader.snapshot() };
+}
+
+/** @returns the number of bytes that arrived; null if the files are not whole */
+async function fetch(follower: TestMember, leader: TestMember, snapshot: Snapshot, piecesMax = 99) {
+  follower.others.splice(0, 1, leader.answer);
+  let [pieces, bytes] = [0, 0];
+  const from: FetchPiece = async (request) => {
+    if (request.name.endsWith(".values")) pieces += 1;
+    if (pieces > piecesMax) return null;
+    bytes += request.length;
+    return await follower.client.fetchPieceFrom(bootOf(0))(request);
+  };
+  return (await follower.files.fetch(snapshot, from)) ? bytes : null;
+}
+
+async function expectSameStore(follower: TestMember, leader: TestMember, snapshot: Snapshot) {
+  await follower.restore(snapshot);
+  const [own, leaders] = [
+    await run(follower.machine.capture()),
+    await run(leader.machine.capture()),
+  ];
+  expect(Buffer.compare(own, leaders)).toBe(0);
+}
+
+test("an interrupted transfer goes on after a restart, without the pieces that have arrived", async () => {
+  const { leader, snapshot } = await startLeader();
+  const first = await openMember();
+  expect(await fetch(first, leader, snapshot, 2)).toBeNull();
+  await first.journal.close();
+  const follower = await openMember({ directory: first.directory });
+  const bytes = await fetch(follower, leader, snapshot);
+  expect(bytes).toBeGreaterThan(mebibyte);
+  expect(bytes).toBeLessThanOrEqual(7 * 500_016 - 2 * mebibyte + leader.measure(".index"));
+  await expectSameStore(follower, leader, snapshot);
+});
+
+test("a later snapshot costs only what was written since the one before", async () => {
+  const { leader, snapshot } = await startLeader();
+  const follower = await openMember();
+  await fetch(follower, leader, snapshot);
+  await leader.put("k0", makeValue("new", 5_000));
+  const later = await leader.snapshot();
+  expect(await fetch(follower, leader, later)).toBeLessThan(5_300);
+  await expectSameStore(follower, leader, later);
+});
+
+test("a damaged index is not passed on, and its member writes a new one", async () => {
+  const { leader, snapshot } = await startLeader();
+  const follower = await openMember();
+  flipBit(`${leader.directory}/${leader.list(".index")[0]}`, 3);
+  expect(await fetch(follower, leader, snapshot)).toBeNull();
+  expect(leader.files.wantsSnapshot()).toBe(true);
+  const again = await leader.snapshot();
+  expect(await fetch(follower, leader, again)).not.toBeNull();
+  await expectSameStore(follower, leader, again);
+});
+
+test("a snapshot with another cluster's seal is not fetched", async () => {
+  const { leader, snapshot } = await startLeader();
+  const stranger = await openMember({ sealKey: new Uint8Array(32) });
+  expect(await fetch(stranger, leader, snapshot)).toBeNull();
+  expect(stranger.list(".values")).toEqual([]);
+});
+
+test.each(["promises", "../snapshot", "00000001.segment", `${"0".repeat(24)}.index`])(
+  "a member does not send the file %s",
+  async (name) => {
+    const { leader } = await startLeader();
+    expect(await leader.files.readPiece({ name, offset: 0, length: 8, hash: "" })).toBeNull();
+  },
+);
