@@ -123,13 +123,26 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: The store at {{ $labels.instance }} is at {{ $value | humanizePercentage }} of its quota
-          description: Beyond it writes are refused (NOSPACE). Delete keys, or give the nodes more memory.
+          description: Beyond it writes are refused (NOSPACE). Delete keys, or give the nodes more memory or disk.
       - alert: StoreFull
-        expr: etcd_mvcc_db_total_size_in_use_in_bytes > etcd_server_quota_backend_bytes and etcd_server_is_leader == 1
+        expr: (etcd_mvcc_db_total_size_in_use_in_bytes > etcd_server_quota_backend_bytes or dstack_cluster_store_full == 1) and etcd_server_is_leader == 1
         labels: { severity: critical }
         annotations:
           summary: The store at the leader {{ $labels.instance }} is full, so puts fail
-          description: Delete keys, or give the nodes more memory. Puts then work again by themselves.
+          description: Delete keys, or give the nodes more memory or disk. Puts then work again by themselves.
+      - alert: ValuesDamaged
+        expr: increase(dstack_cluster_values_damaged_total[1h]) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: The disk of {{ $labels.instance }} has damaged values
+          description: The node fetches them from the other members. Its log names the files. Replace the disk if it recurs.
+      - alert: ValuesUnavailable
+        expr: dstack_cluster_values_unavailable > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: No member supplies the values that are damaged at {{ $labels.instance }}
+          description: Reads of them fail there. Start the other members. If no copy is left, overwrite or delete those keys.
       - alert: FilesRunOut
         expr: process_open_fds / process_max_fds > 0.8
         for: 5m

@@ -57,7 +57,7 @@ tests:
           - exp_labels: { severity: critical, instance: node1 }
             exp_annotations:
               summary: The store at node1 is at 81% of its quota
-              description: Beyond it writes are refused (NOSPACE). Delete keys, or give the nodes more memory.
+              description: Beyond it writes are refused (NOSPACE). Delete keys, or give the nodes more memory or disk.
   # node1 leads. Its disk fails after five minutes, and so do its commits. node2 is idle and healthy.
   - interval: 15s
     input_series:
@@ -134,7 +134,36 @@ tests:
           - exp_labels: { severity: critical, job: c, instance: node1 }
             exp_annotations:
               summary: The store at the leader node1 is full, so puts fail
-              description: Delete keys, or give the nodes more memory. Puts then work again by themselves.
+              description: Delete keys, or give the nodes more memory or disk. Puts then work again by themselves.
+  - interval: 15s
+    input_series:
+      - { series: 'dstack_cluster_store_full{instance="node1"}', values: "1x20" }
+      - { series: 'etcd_server_is_leader{instance="node1"}', values: "1x20" }
+      - { series: 'dstack_cluster_values_damaged_total{instance="node2"}', values: "0x4 3x15" }
+      - { series: 'dstack_cluster_values_unavailable{instance="node2"}', values: "0x4 1x15" }
+    alert_rule_test:
+      - eval_time: 1m
+        alertname: StoreFull
+        exp_alerts:
+          - exp_labels: { severity: critical, instance: node1 }
+            exp_annotations:
+              summary: The store at the leader node1 is full, so puts fail
+              description: Delete keys, or give the nodes more memory or disk. Puts then work again by themselves.
+      - { eval_time: 1m, alertname: ValuesDamaged, exp_alerts: [] }
+      - eval_time: 4m
+        alertname: ValuesDamaged
+        exp_alerts:
+          - exp_labels: { severity: warning, instance: node2 }
+            exp_annotations:
+              summary: The disk of node2 has damaged values
+              description: The node fetches them from the other members. Its log names the files. Replace the disk if it recurs.
+      - eval_time: 4m
+        alertname: ValuesUnavailable
+        exp_alerts:
+          - exp_labels: { severity: critical, instance: node2 }
+            exp_annotations:
+              summary: No member supplies the values that are damaged at node2
+              description: Reads of them fail there. Start the other members. If no copy is left, overwrite or delete those keys.
   - interval: 15s
     input_series:
       - { series: 'dstack_cluster_clock_offset_seconds{instance="node1"}', values: "-120x20" }

@@ -23,15 +23,6 @@ export function* waitFor<Result>(promise: Promise<Result>): Steps<Result> {
   return outcome();
 }
 
-/** The same steps as a part of longer work: their share runs from `from` to `to`. */
-export function* within<Result>(steps: Steps<Result>, from: number, to: number): Steps<Result> {
-  for (;;) {
-    const next = steps.next();
-    if (next.done === true) return next.value;
-    yield typeof next.value === "number" ? from + next.value * (to - from) : next.value;
-  }
-}
-
 /** Takes all remaining steps at once. */
 export function finish<Result>(steps: Steps<Result>): Result {
   for (;;) {

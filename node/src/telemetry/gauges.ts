@@ -70,6 +70,7 @@ function watchStore({ gauge }: Metrics, nodeState: NodeState): void {
   gauge("store_memory_quota_bytes", () => size()?.memory.quotaBytes ?? null);
   gauge("store_disk_bytes", () => size()?.disk.held ?? null);
   gauge("store_disk_quota_bytes", () => size()?.disk.quotaBytes ?? null);
+  gauge("store_full", () => (nodeState.member === null ? null : Number(size()?.isFull)));
   gauge("store_files_bytes", () => nodeState.member?.files.usage().bytes ?? null);
   gauge("values_unavailable", () => nodeState.member?.files.usage().unavailableValues ?? null);
   gauge("etcd_debugging_mvcc_keys_total", () => size()?.keyCount ?? null);

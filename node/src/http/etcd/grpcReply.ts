@@ -66,22 +66,30 @@ export type LongMessage = {
   readonly sent: Promise<void>;
 };
 
+/** As much as the answer room counts for a long answer. */
+const keptBytesMax = 2 * 1_024 * 1_024;
+
 export function sendLong(line: Line, schema: Message<unknown>, value: unknown): LongMessage {
   const { stream } = line;
-  const parts = encodeParts(schema, value);
+  let parts: Iterator<Uint8Array> = encodeParts(schema, value);
   let sentBytes = 0;
   let wake = (): void => undefined;
 
-  /** A message begins with its length, so each part is encoded twice. */
+  /** A message begins with its length. So it is encoded twice, unless it is short enough to keep. */
   function* sendHead(values: ReadAhead): Steps<void> {
     let length = 0;
-    for (const part of encodeParts(schema, yield* values.blank())) {
+    const measured = yield* values.blank();
+    let kept: Uint8Array[] | null = measured === value ? [] : null;
+    for (const part of encodeParts(schema, measured)) {
       if (stream.isClosed) return;
       length += part.length;
+      if (length > keptBytesMax) kept = null;
+      kept?.push(part);
       // Counts as progress: the client has nothing to take yet.
       sentBytes += 1;
       yield;
     }
+    parts = kept?.values() ?? parts;
     const messageHead = Buffer.alloc(messageHeadBytes);
     writeMessageHead(messageHead, 0, length);
     send(stream, messageHead);

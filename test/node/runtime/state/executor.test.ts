@@ -106,6 +106,34 @@ function hurriedLeader() {
   return { machine, log, turn };
 }
 
+test("a request that waits for the disk is put back, and takes no step until its value is loaded", async () => {
+  const loaded = Promise.withResolvers<void>();
+  let steps = 0;
+  const execute = createExecutor({
+    ...restored(),
+    *proposeInSteps() {
+      yield loaded.promise;
+      steps += 1;
+      return { payload: Uint8Array.of(1) };
+    },
+  });
+  const replica = { leadership: { stage: "active", term: 2 }, log: { last: { index: 1 } } };
+  const commands = [{ ticket: 1, payload: new Uint8Array() }];
+  const waits: (Promise<void> | null)[] = [];
+  const turn = () =>
+    execute(
+      { kind: "propose", wallMs: 0, commands },
+      replica as unknown as Replica,
+      () => expect.fail("nothing is denied here"),
+      (_left, until) => waits.push(until),
+    ).commands.length;
+  expect([turn(), turn(), steps]).toEqual([0, 0, 0]);
+  expect(waits).toEqual([expect.any(Promise), expect.any(Promise)]);
+  loaded.resolve();
+  await waits[0];
+  expect([turn(), steps]).toEqual([1, 1]);
+});
+
 test("a large deletion takes many turns, in which readers see all of its keys", () => {
   const { machine, turn } = hurriedLeader();
   const request = txnOf(deletion(0, keyCount));
