@@ -47,7 +47,8 @@ Guarded tables, such as jobs and events, can be saved but not restored.
 
 For a cluster that lost most of its machines, both also read the disk of a member that is left. Among several in one
 folder they take the one whose log reaches furthest. If that log is damaged, they refuse, and name the file and
-the last revision that can be read.
+the last revision that can be read. A damaged value is taken from another directory in the folder; if none has
+it, they refuse, and name its key.
 
 With permissions on, pass --user and set ETCDCTL_PASSWORD, or pass --token, as \`login\` prints it.
 `;
@@ -130,7 +131,7 @@ type Restoring = {
 const prefixOption = ["--prefix <text>", "only keys with this prefix", ""] as const;
 const lossOption = [
   "--accept-loss",
-  "uses a damaged data directory up to the damage",
+  "uses a damaged log up to the damage, and leaves out damaged values",
   false,
 ] as const;
 

@@ -18,29 +18,34 @@ import { lockDirectory } from "../../../node/src/storage/lock.ts";
 import { readLog } from "../../../node/src/storage/recovery.ts";
 import { sequencesIn } from "../../../node/src/storage/scan.ts";
 import { snapshotPath } from "../../../node/src/storage/snapshots.ts";
-import { noBytes, startingWith } from "../../../node/src/store/bytes.ts";
-import { visitKeys } from "../../../node/src/store/keyspace.ts";
+import { parseManifest } from "../../../node/src/storage/storeFiles/manifest.ts";
+import { readIndex } from "../../../node/src/storage/storeFiles/readIndex.ts";
+import { emptyKeyspace, type Keyspace } from "../../../node/src/store/keyspace.ts";
 import { finish } from "../../../node/src/store/steps.ts";
 import { UsageError } from "../../lib/command.ts";
 import { complain } from "../../lib/terminal.ts";
-import { base64, type Saved } from "./file.ts";
+import { listValueFiles } from "./directoryValues.ts";
 import { type FormerCounter, formerCounterOf } from "./formerCounter.ts";
 
 export type Stored = {
   /** The node's directory that was read. */
   readonly directory: string;
   readonly revision: string;
-  readonly keys: readonly Saved[];
+  readonly data: Keyspace;
+  /** The keys in the folder's other directories, which may have a value that is damaged in this one. */
+  readonly others: readonly (() => Keyspace)[];
   /** Data of the first release, which had nothing but a counter; null for all later ones. */
   readonly counter: FormerCounter | null;
 };
+
+type Loaded = Omit<Stored, "others">;
 
 /** How far a log reaches. The one with the newest term, and then the longest one, has all that was acknowledged. */
 type Read = {
   readonly term: number;
   readonly index: number;
   readonly damage: string | null;
-  readonly load: () => Stored;
+  readonly load: () => Loaded;
 };
 
 export function isDirectory(path: string): boolean {
@@ -67,7 +72,7 @@ export function readDirectory(path: string, acceptLoss: boolean): Stored {
     throw new UsageError(
       `${path} has no log: expected a node's data directory, with files such as 00000001.segment, or a folder with several`,
     );
-  const stored = newest.load();
+  const stored = { ...newest.load(), others: others.map(loadOnce) };
   for (const { damage } of others) {
     if (damage !== null) complain(`warning: ${damage}; ${stored.directory} is read instead`);
   }
@@ -119,23 +124,23 @@ function lock(directory: string): () => void {
 function readPresent(directory: string): Read {
   const { stored, entries, damage } = readLog(directory, sha256Chain);
   const { term = 0, index = 0 } = entries.at(-1) ?? stored?.snapshot.at ?? {};
-  const load = (): Stored => {
+  const load = (): Loaded => {
     const machine = createStateMachine({ sha256: sha256Bytes, makeSalt });
     if (stored !== null) {
       const { state, at } = stored.snapshot;
-      if (!finish(machine.restore(state, at.index))) {
+      const manifest = parseManifest(state);
+      const steps = machine.restoreWith({ ...at, state }, (decode) => {
+        if (manifest === null) return decode;
+        const files = listValueFiles(directory, manifest);
+        return readIndex(manifest, { directory, files, isBlocking: true });
+      });
+      if (!finish(steps)) {
         throw new Error(`${snapshotPath(directory)} cannot be read: is it a later version's?`);
       }
     }
     for (const entry of entries.flatMap(commandOf)) machine.apply(entry);
-    const keys: Saved[] = [];
-    visitKeys(machine.store().data, startingWith(noBytes), Number.POSITIVE_INFINITY, (version) => {
-      const { key, value, lease } = version;
-      const saved = { key: base64(key), value: base64(value ?? "") };
-      keys.push(lease === "" ? saved : { ...saved, lease: numberIn(lease) });
-      return true;
-    });
-    return { directory, revision: String(machine.committed().data), keys, counter: null };
+    const { data } = machine.store();
+    return { directory, revision: String(machine.committed().data), data, counter: null };
   };
   return { term, index, damage, load };
 }
@@ -143,9 +148,9 @@ function readPresent(directory: string): Read {
 function readFormer(directory: string): Read {
   const { snapshot, entries, damage } = readFirstRelease(directory, sha256Chain);
   const { term = 0, index = 0 } = entries.at(-1) ?? snapshot ?? {};
-  const load = (): Stored => {
+  const load = (): Loaded => {
     const counter = formerCounterOf(snapshot?.state ?? null, entries);
-    return { directory, revision: String(index), keys: [], counter };
+    return { directory, revision: String(index), data: emptyKeyspace(), counter };
   };
   return { term, index, damage, load };
 }
@@ -154,7 +159,10 @@ function commandOf({ index, term, timeMs, body }: Entry): CommandEntry[] {
   return body.kind === "command" ? [{ index, term, timeMs, payload: body.payload }] : [];
 }
 
-/** A lease's number, as etcd's JSON has it. */
-function numberIn(lease: string): string {
-  return String(Buffer.from(lease, "latin1").readBigInt64BE());
+function loadOnce({ load }: Read): () => Keyspace {
+  let data: Keyspace | null = null;
+  return () => {
+    data ??= load().data;
+    return data;
+  };
 }

@@ -4,11 +4,12 @@
  */
 
 import { once } from "node:events";
-import { createReadStream, createWriteStream } from "node:fs";
+import { createWriteStream } from "node:fs";
 import { rm } from "node:fs/promises";
 import { linesIn } from "../../../node/src/textFile.ts";
 import { UsageError } from "../../lib/command.ts";
 import { reasonOf } from "../../lib/failure.ts";
+import { type Input, openInput } from "./input.ts";
 
 /** Key and value in base64, as etcd's JSON has them. */
 export type Saved = {
@@ -17,6 +18,9 @@ export type Saved = {
   /** The lease that the key had, and would have ended with. */
   readonly lease?: string;
 };
+
+/** Keys that can be read several times. Their values need not fit into memory together. */
+export type SavedKeys = Iterable<Saved> | AsyncIterable<Saved>;
 
 /** @param bytes one character a byte */
 export function base64(bytes: string): string {
@@ -32,10 +36,7 @@ const format = "dstack-cluster store, version 1";
  */
 export async function writeSaved(
   file: string,
-  {
-    revision,
-    keys,
-  }: { readonly revision: string; readonly keys: AsyncIterable<Saved> | Iterable<Saved> },
+  { revision, keys }: { readonly revision: string; readonly keys: SavedKeys },
 ): Promise<number> {
   const isFile = file !== "-";
   // Only its owner may read it: it holds secrets in clear.
@@ -65,45 +66,89 @@ export async function writeSaved(
   }
 }
 
-/** @throws UsageError if the file is not from `writeSaved`, or not complete */
-export async function readSaved(file: string): Promise<readonly Saved[]> {
-  const input = file === "-" ? process.stdin : createReadStream(file);
-  const lines: Partial<Saved & { format: string; keys: number }>[] = [];
-  const numbers: number[] = [];
-  if (file !== "-") {
-    await once(input, "open").catch((error: unknown) => {
-      throw new UsageError(reasonOf(error));
-    });
-  }
+export type SavedFile = { readonly keys: SavedKeys; close(): Promise<void> };
+
+/**
+ * Checks the whole file, and keeps it open.
+ *
+ * @param visit gets each key during the check
+ * @throws UsageError if the file is not from `writeSaved`, or not complete
+ */
+export async function readSaved(
+  file: string,
+  visit: (saved: Saved) => void = () => undefined,
+): Promise<SavedFile> {
+  const input = await openInput(file).catch((error: unknown) => {
+    throw new UsageError(reasonOf(error));
+  });
+  const lineOfKey = new Map<string, number>();
   try {
-    for await (const { text, number } of linesIn(input)) {
-      lines.push(lineOf(text, number));
-      numbers.push(number);
+    for await (const { saved, number } of readEntries(file, input)) {
+      const first = lineOfKey.get(saved.key);
+      if (first !== undefined) {
+        throw new UsageError(
+          `${file}: line ${number}: its key is in line ${first} too; expected each key once`,
+        );
+      }
+      lineOfKey.set(saved.key, number);
+      visit(saved);
+    }
+  } catch (error) {
+    await input.close();
+    throw error;
+  }
+  lineOfKey.clear();
+  const keys = {
+    async *[Symbol.asyncIterator]() {
+      for await (const { saved } of readEntries(file, input)) yield saved;
+    },
+  };
+  return { keys, close: input.close };
+}
+
+type Line = {
+  readonly fields: Partial<Saved & { format: string; keys: number }>;
+  readonly number: number;
+};
+
+async function* readEntries(file: string, input: Input) {
+  const lines = readLines(file, input);
+  const first = await lines.next();
+  if (first.done === true || first.value.fields.format !== format) {
+    throw new UsageError(`${file}: expected what \`dstack-cluster store save\` wrote`);
+  }
+  let last: Line | null = null;
+  let count = 0;
+  for await (const line of lines) {
+    if (last !== null) {
+      count += 1;
+      yield { saved: parseEntry(file, last), number: last.number };
+    }
+    last = line;
+  }
+  if (last?.fields.keys !== count) {
+    throw new UsageError(`${file} is not whole: expected its last line to count its keys`);
+  }
+}
+
+async function* readLines(file: string, input: Input): AsyncGenerator<Line, void> {
+  try {
+    for await (const { text, number } of linesIn(input.read())) {
+      yield { fields: lineOf(text, number), number };
     }
   } catch (error) {
     throw new UsageError(`${file}: ${reasonOf(error)}`);
   }
-  const [first, last] = [lines.shift(), lines.pop()];
-  if (first?.format !== format) {
-    throw new UsageError(`${file}: expected what \`dstack-cluster store save\` wrote`);
+}
+
+function parseEntry(file: string, { fields, number }: Line): Saved {
+  const { key, value, lease } = fields;
+  const refusal = (why: string) => new UsageError(`${file}: line ${number}: ${why}`);
+  if (!isBase64(key) || !isBase64(value)) {
+    throw refusal("expected a key and a value in base64, with padding");
   }
-  if (last?.keys !== lines.length) {
-    throw new UsageError(`${file} is not whole: expected its last line to count its keys`);
-  }
-  const lineOfKey = new Map<string, number | undefined>();
-  for (const [at, { key, value }] of lines.entries()) {
-    const number = numbers[at + 1];
-    const refusal = (why: string) => new UsageError(`${file}: line ${number}: ${why}`);
-    if (!isBase64(key) || !isBase64(value)) {
-      throw refusal("expected a key and a value in base64, with padding");
-    }
-    if (key === "") throw refusal("expected a key that is not empty");
-    if (lineOfKey.has(key)) {
-      throw refusal(`its key is in line ${lineOfKey.get(key)} too; expected each key once`);
-    }
-    lineOfKey.set(key, number);
-  }
-  return lines as readonly Saved[];
+  if (key === "") throw refusal("expected a key that is not empty");
+  return lease === undefined ? { key, value } : { key, value, lease };
 }
 
 /** Only the one spelling that etcd answers with: a restore compares texts. */

@@ -7,12 +7,14 @@ import { parseVerifyOptions } from "../verify/cli.ts";
 import { judge } from "../verify/main.ts";
 import { parseStoreOptions, type StoreOptions, type Task } from "./cli.ts";
 import { isDirectory, readDirectory } from "./directory.ts";
+import { type DirectoryKeys, listKeys } from "./directoryKeys.ts";
 import { type Access, type Etcd, type Member, openEtcd } from "./etcd.ts";
-import { readSaved, type Saved, writeSaved } from "./file.ts";
+import { readSaved, writeSaved } from "./file.ts";
 import { type FormerCounter, restoreCounter } from "./formerCounter.ts";
-import { countLeftOut, keysText, type LeftOut, leftOutLines } from "./leftOut.ts";
-import { restoreKeys } from "./restore.ts";
-import { chooseKeys, isAskedFor, readKeys } from "./save.ts";
+import { keysText, type LeftOut, leftOutLines } from "./leftOut.ts";
+import { type Restored, restoreKeys } from "./restore.ts";
+import { readKeys } from "./save.ts";
+import { createSelection, type Selection } from "./selection.ts";
 
 /** etcd's API cannot write guarded keys, so a saved file is no backup of them. */
 const notRestored =
@@ -26,28 +28,77 @@ export async function main(args: readonly string[]): Promise<Result> {
     throw new UsageError("the standard output cannot have both: expected a file, or no --json");
   }
   if (task.kind === "save" && task.from !== undefined) {
-    const { counter, ...stored } = readDirectory(task.from, task.acceptLoss);
-    if (counter !== null) {
-      throw new UsageError(
-        `${task.from} holds a counter of the first release, and no keys: expected \`dstack-cluster store restore ${task.from}\`, which carries it into a new cluster`,
-      );
-    }
-    return await save(chooseKeys(stored, task.prefix), task);
+    return await saveDirectory(task.from, task);
   }
-  // Read this first: if it cannot be used, no cluster is needed.
-  const stored =
-    task.kind === "restore" && isDirectory(task.file)
-      ? readDirectory(task.file, task.acceptLoss)
-      : null;
-  if (stored !== null) complain(`${stored.directory} reaches to revision ${stored.revision}`);
+  if (task.kind === "restore" && isDirectory(task.file)) {
+    return await restoreDirectory(task, options);
+  }
+  return await withEtcd(options, async (etcd) =>
+    task.kind === "save"
+      ? await save(await readKeys(etcd, task.prefix), task)
+      : await restoreFile(etcd, task),
+  );
+}
+
+async function withEtcd(
+  options: Omit<StoreOptions, "task">,
+  use: (etcd: Etcd) => Promise<Result>,
+): Promise<Result> {
   const etcd = await openEtcd(await accessOf(options));
   try {
-    if (task.kind === "save") return await save(await readKeys(etcd, task.prefix), task);
-    if (stored !== null && stored.counter !== null)
-      return await restoreFormer(etcd, stored.counter);
-    return await restore(etcd, task, stored?.keys ?? (await readSaved(task.file)));
+    return await use(etcd);
   } finally {
     etcd.close();
+  }
+}
+
+async function saveDirectory(from: string, task: Of<"save">): Promise<Result> {
+  const stored = readDirectory(from, task.acceptLoss);
+  if (stored.counter !== null) {
+    throw new UsageError(
+      `${from} holds a counter of the first release, and no keys: expected \`dstack-cluster store restore ${from}\`, which carries it into a new cluster`,
+    );
+  }
+  const selection = createSelection(task.prefix, true);
+  const keys = listKeys(stored, selection, task.acceptLoss);
+  const leftOut = selection.counts.servicesLeftOut;
+  return withDamaged(await save({ revision: stored.revision, keys, leftOut }, task), keys);
+}
+
+/** Reads the directory first: if it cannot be used, no cluster is needed. */
+async function restoreDirectory(
+  task: Of<"restore">,
+  options: Omit<StoreOptions, "task">,
+): Promise<Result> {
+  const stored = readDirectory(task.file, task.acceptLoss);
+  const { directory, revision, counter } = stored;
+  complain(`${directory} reaches to revision ${revision}`);
+  if (counter !== null) return await withEtcd(options, (etcd) => restoreFormer(etcd, counter));
+  const selection = createSelection(task.prefix, task.leased);
+  const keys = listKeys(stored, selection, task.acceptLoss);
+  const restored = await withEtcd(options, async (etcd) =>
+    describeRestored(await restoreKeys(etcd, keys, task.others), selection),
+  );
+  return withDamaged(restored, keys);
+}
+
+function withDamaged(result: Result, { damaged }: DirectoryKeys): Result {
+  return damaged.length === 0 ? result : { ...result, document: { ...result.document, damaged } };
+}
+
+async function restoreFile(etcd: Etcd, task: Of<"restore">): Promise<Result> {
+  const selection = createSelection(task.prefix, task.leased);
+  const file = await readSaved(task.file, selection.count);
+  const keys = {
+    length: selection.counts.included,
+    async *[Symbol.asyncIterator]() {
+      for await (const saved of file.keys) if (selection.includes(saved)) yield saved;
+    },
+  };
+  try {
+    return describeRestored(await restoreKeys(etcd, keys, task.others), selection);
+  } finally {
+    await file.close();
   }
 }
 
@@ -87,19 +138,8 @@ async function save(
   return { exitCode: exitCodes.done, document };
 }
 
-async function restore(
-  etcd: Etcd,
-  { prefix, others, leased }: Of<"restore">,
-  inFile: readonly Saved[],
-): Promise<Result> {
-  const all = inFile.filter(({ key }) => isAskedFor(key, prefix));
-  const saved = leased ? all : all.filter(({ lease }) => lease === undefined);
-  const { put, there, kept } = await restoreKeys(etcd, saved, others);
-  const leftOut = all.length - saved.length;
-  const ofServices: LeftOut = new Map();
-  if (prefix === "") {
-    for (const { key } of inFile) if (!isAskedFor(key, prefix)) countLeftOut(ofServices, key);
-  }
+function describeRestored({ put, there, kept }: Restored, { counts }: Selection): Result {
+  const { leasedLeftOut: leftOut, servicesLeftOut: ofServices } = counts;
   const parts = [`${keysText(put)} ${put === 1 ? "was" : "were"} put`];
   if (there > 0) parts.push(`${there} were there already`);
   if (leftOut > 0) parts.push(`${leftOut} had leases, and were left out (--leased)`);

@@ -4,7 +4,7 @@
  */
 import { UnknownOutcomeError } from "../../lib/failover.ts";
 import type { Etcd } from "./etcd.ts";
-import type { Saved } from "./file.ts";
+import type { Saved, SavedKeys } from "./file.ts";
 
 /** etcd's limits are 128 operations and 1.5 MiB. */
 const opsMax = 128;
@@ -36,16 +36,15 @@ export class RestoreError extends Error {
 /** @throws RestoreError if keys hold other values that are to be refused, before any is put; or if it broke off */
 export async function restoreKeys(
   etcd: Etcd,
-  saved: readonly Saved[],
+  saved: SavedKeys & { readonly length: number },
   others: Others,
 ): Promise<Restored> {
-  const lots = lotsOf(saved);
-  if (others === "refuse") await refuseOthers(etcd, lots);
+  if (others === "refuse") await refuseOthers(etcd, saved);
   const kept: string[] = [];
   let put = 0;
   let done = 0;
   try {
-    for (const lot of lots) {
+    for await (const lot of lotsOf(saved)) {
       const came = await putLot(etcd, lot, others);
       put += came.put;
       kept.push(...came.kept);
@@ -59,9 +58,9 @@ export async function restoreKeys(
   return { put, there: done - put - kept.length, kept };
 }
 
-async function refuseOthers(etcd: Etcd, lots: readonly (readonly Saved[])[]): Promise<void> {
+async function refuseOthers(etcd: Etcd, saved: SavedKeys): Promise<void> {
   const others: string[] = [];
-  for (const lot of lots) {
+  for await (const lot of lotsOf(saved)) {
     const found = await look(etcd, lot);
     others.push(...lot.filter((each, at) => isOther(each, found[at])).map(nameOf));
   }
@@ -120,23 +119,23 @@ function isOther({ value }: Saved, found: Found | undefined): boolean {
   return found !== undefined && (found.value ?? "") !== value;
 }
 
-function nameOf({ key }: Saved): string {
+export function nameOf({ key }: Pick<Saved, "key">): string {
   return JSON.stringify(Buffer.from(key, "base64").toString());
 }
 
-function lotsOf(saved: readonly Saved[]): readonly (readonly Saved[])[] {
-  const lots: Saved[][] = [];
-  let bytes = Number.POSITIVE_INFINITY;
-  for (const each of saved) {
+async function* lotsOf(saved: SavedKeys): AsyncGenerator<readonly Saved[]> {
+  let lot: Saved[] = [];
+  let bytes = 0;
+  for await (const each of saved) {
     // Base64 is a third longer than the bytes. The guard has the key once more.
     const size = each.key.length * 2 + each.value.length;
-    bytes += size;
-    const lot = lots.at(-1);
-    if (lot !== undefined && bytes <= bytesMax && lot.length < opsMax) lot.push(each);
-    else {
-      lots.push([each]);
-      bytes = size;
+    if (lot.length === opsMax || (lot.length > 0 && bytes + size > bytesMax)) {
+      yield lot;
+      lot = [];
+      bytes = 0;
     }
+    lot.push(each);
+    bytes += size;
   }
-  return lots;
+  if (lot.length > 0) yield lot;
 }

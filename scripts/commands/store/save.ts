@@ -1,7 +1,6 @@
 /** Reads all keys at one revision, however long that takes. */
 import { bytesOf, startingWith } from "../../../node/src/store/bytes.ts";
 import { toUtf8 } from "../../../node/src/store/utf8.ts";
-import type { Stored } from "./directory.ts";
 import type { Etcd } from "./etcd.ts";
 import { base64, type Saved } from "./file.ts";
 import { countLeftOut, type LeftOut, servicesPrefix } from "./leftOut.ts";
@@ -95,17 +94,4 @@ async function readPage(ask: Etcd["ask"], range: Range, limit: number): Promise<
     if (limit === 1 || !String(error).includes("too large")) throw error;
     return await readPage(ask, range, Math.ceil(limit / 4));
   }
-}
-
-/** Takes keys from a data directory, by the same rules. */
-export function chooseKeys(
-  { revision, keys: all }: Pick<Stored, "revision" | "keys">,
-  prefix: string,
-) {
-  const leftOut: LeftOut = new Map();
-  const keys = all.filter(({ key }) => isAskedFor(key, prefix));
-  if (prefix === "") {
-    for (const { key } of all) if (!isAskedFor(key, prefix)) countLeftOut(leftOut, key);
-  }
-  return { revision, keys, leftOut };
 }

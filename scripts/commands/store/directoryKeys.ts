@@ -1,0 +1,73 @@
+/** Lists the keys of a data directory. Values are read when they are needed, so they need not fit into memory. */
+import { noBytes, startingWith } from "../../../node/src/store/bytes.ts";
+import { type Keyspace, type Version, visitKeys } from "../../../node/src/store/keyspace.ts";
+import { StoredVersion } from "../../../node/src/store/storedValues.ts";
+import { complain } from "../../lib/terminal.ts";
+import type { Stored } from "./directory.ts";
+import { readValue } from "./directoryValues.ts";
+import { base64, type Saved } from "./file.ts";
+import { keysText } from "./leftOut.ts";
+import { nameOf } from "./restore.ts";
+import type { Selection } from "./selection.ts";
+
+export type DirectoryKeys = Iterable<Saved> & {
+  readonly length: number;
+  /** The names of the keys that are left out because their values are damaged. */
+  readonly damaged: readonly string[];
+};
+
+const namedMax = 20;
+
+/**
+ * Checks all selected values first, so that nothing is saved or restored if one is refused.
+ *
+ * @throws Error if a value is damaged in all directories, unless that loss is accepted
+ */
+export function listKeys(stored: Stored, selection: Selection, acceptLoss: boolean): DirectoryKeys {
+  const { directory, others } = stored;
+  const { intact = [], lost = [] } = Object.groupBy(select(stored.data, selection), (version) =>
+    version instanceof StoredVersion && readValue(version, others) === null ? "lost" : "intact",
+  );
+  const damaged = lost.map((version) => nameOf(describe(version)));
+  if (damaged.length > 0) {
+    const loss = `${directory}: the values of ${keysText(damaged.length)} are damaged or missing`;
+    if (!acceptLoss) {
+      const more = damaged.length > namedMax ? ", …" : "";
+      throw new Error(
+        `${loss}: ${damaged.slice(0, namedMax).join(", ")}${more}; expected a folder that also has another member's directory, or --accept-loss`,
+      );
+    }
+    complain([`warning: ${loss}, and are left out:`, ...damaged].join("\n"));
+  }
+  return {
+    length: intact.length,
+    damaged,
+    *[Symbol.iterator]() {
+      for (const version of intact) {
+        const { key, ...lease } = describe(version);
+        const value = readValue(version, others);
+        if (value === null) {
+          throw new Error(
+            `${directory}: the value of ${nameOf({ key })} has changed since it was checked; expected no node to use the directory`,
+          );
+        }
+        yield { key, value: value.toString("base64"), ...lease };
+      }
+    },
+  };
+}
+
+function select(data: Keyspace, selection: Selection): Version[] {
+  const versions: Version[] = [];
+  visitKeys(data, startingWith(noBytes), Number.POSITIVE_INFINITY, (version) => {
+    if (selection.count(describe(version))) versions.push(version);
+    return true;
+  });
+  return versions;
+}
+
+/** The lease is a number, as in etcd's JSON. */
+function describe({ key, lease }: Version): Omit<Saved, "value"> {
+  if (lease === "") return { key: base64(key) };
+  return { key: base64(key), lease: String(Buffer.from(lease, "latin1").readBigInt64BE()) };
+}

@@ -1,0 +1,71 @@
+/**
+ * Reads the values that a data directory keeps in files. Each is checked against its hash in the index. The manifest's
+ * seal cannot be checked here, because only the enclaves have its key.
+ */
+import { FileReader } from "../../../node/src/storage/storeFiles/dataFile.ts";
+import type { Manifest } from "../../../node/src/storage/storeFiles/manifest.ts";
+import { isValueOf } from "../../../node/src/storage/storeFiles/valueReader.ts";
+import { findVersion, type Keyspace, type Version } from "../../../node/src/store/keyspace.ts";
+import {
+  fileBytesOf,
+  StoredVersion,
+  type ValueFile,
+  type ValueReader,
+  ValueUnavailableError,
+} from "../../../node/src/store/storedValues.ts";
+import { saltBytes } from "../../../node/src/store/writes.ts";
+
+/** A file of values that is only read, with blocking calls and without a cache. */
+class ReadOnlyFile implements ValueFile {
+  readonly name: string;
+  readonly content: FileReader;
+  readonly reader: ValueReader = {
+    read(version, start, end) {
+      const bytes = readChecked(version);
+      if (bytes === null) throw new ValueUnavailableError(version.modRevision);
+      return bytes.toString("latin1", start, end);
+    },
+    isCached: () => true,
+    load: () => Promise.resolve(),
+    hold: () => () => undefined,
+  };
+
+  constructor(directory: string, name: string) {
+    this.name = name;
+    this.content = new FileReader(directory, name);
+  }
+}
+
+export function listValueFiles(directory: string, manifest: Manifest): ValueFile[] {
+  return manifest.values.map(({ name }) => new ReadOnlyFile(directory, name));
+}
+
+/**
+ * @param others the keys in other members' directories; each is loaded only if it is needed
+ * @returns null if the value is damaged or missing in all of them
+ */
+export function readValue(version: Version, others: readonly (() => Keyspace)[]): Buffer | null {
+  if (!(version instanceof StoredVersion)) return Buffer.from(version.value ?? "", "latin1");
+  const own = readChecked(version);
+  if (own !== null) return own.subarray(saltBytes);
+  for (const load of others) {
+    const copy = findVersion(load(), version.key, version.modRevision);
+    if (copy === null) continue;
+    const bytes =
+      copy instanceof StoredVersion
+        ? readChecked(copy)
+        : Buffer.from(copy.salt + (copy.value ?? ""), "latin1");
+    if (bytes !== null && isValueOf(version, bytes)) return bytes.subarray(saltBytes);
+  }
+  return null;
+}
+
+/** @returns salt ‖ value; null if they are damaged or missing */
+function readChecked(version: StoredVersion): Buffer | null {
+  const { file, offset } = version;
+  if (!(file instanceof ReadOnlyFile)) return null;
+  const bytes = file.content.readNow(offset, fileBytesOf(version));
+  // Keys are read in their order, which may jump between more files than a process can keep open.
+  file.content.close();
+  return isValueOf(version, bytes) ? bytes : null;
+}

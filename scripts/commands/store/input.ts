@@ -1,0 +1,85 @@
+/**
+ * Opens an input so that it can be read several times: a restore checks all of it before it puts any key.
+ *
+ * A pipe can be read only once, so it is copied. What comes through a pipe has often just been decrypted, and must not
+ * reach a disk in clear. So the copy's file has no name, and is encrypted with a key that only this process has.
+ */
+import { createCipheriv, createDecipheriv, randomBytes } from "node:crypto";
+import { type FileHandle, open, rm } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { reasonOf } from "../../lib/failure.ts";
+
+export type Input = {
+  /** Reads from the start. */
+  read(): AsyncIterable<Uint8Array>;
+  close(): Promise<void>;
+};
+
+const chunkBytes = 1_048_576;
+const cipherName = "aes-256-ctr";
+
+/** @param file `-` is the standard input */
+export async function openInput(file: string): Promise<Input> {
+  if (file === "-") return await copyStream(process.stdin);
+  const handle = await open(file);
+  if (!(await handle.stat()).isFile()) return await copyStream(handle.createReadStream());
+  return { read: () => readChunks(handle), close: () => handle.close() };
+}
+
+/** @param memoryBytesMax only what exceeds this goes to a temporary file */
+export async function copyStream(
+  stream: AsyncIterable<Uint8Array>,
+  memoryBytesMax = 64 * 1_048_576,
+): Promise<Input> {
+  const [key, iv] = [randomBytes(32), randomBytes(16)];
+  const cipher = createCipheriv(cipherName, key, iv);
+  const head: Uint8Array[] = [];
+  let bytes = 0;
+  let rest: FileHandle | null = null;
+  try {
+    for await (const chunk of stream) {
+      bytes += chunk.length;
+      if (bytes <= memoryBytesMax) head.push(chunk);
+      else {
+        rest ??= await openUnnamed().catch(failToCopy);
+        await rest.appendFile(cipher.update(chunk)).catch(failToCopy);
+      }
+    }
+  } catch (error) {
+    await rest?.close();
+    throw error;
+  }
+  return {
+    async *read() {
+      yield* head;
+      if (rest === null) return;
+      const decipher = createDecipheriv(cipherName, key, iv);
+      for await (const chunk of readChunks(rest)) yield decipher.update(chunk);
+    },
+    close: async () => await rest?.close(),
+  };
+}
+
+async function openUnnamed(): Promise<FileHandle> {
+  const path = join(tmpdir(), `dstack-cluster-${randomBytes(8).toString("hex")}`);
+  const handle = await open(path, "wx+", 0o600);
+  await rm(path);
+  return handle;
+}
+
+function failToCopy(error: unknown): never {
+  throw new Error(
+    `cannot keep a copy of the input in ${tmpdir()}: ${reasonOf(error)}; set TMPDIR to a folder with room for it, or restore from a file`,
+  );
+}
+
+async function* readChunks(handle: FileHandle): AsyncGenerator<Uint8Array> {
+  for (let position = 0; ; ) {
+    const chunk = Buffer.allocUnsafe(chunkBytes);
+    const { bytesRead } = await handle.read(chunk, 0, chunkBytes, position);
+    if (bytesRead === 0) return;
+    position += bytesRead;
+    yield chunk.subarray(0, bytesRead);
+  }
+}
