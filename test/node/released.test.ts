@@ -1,6 +1,6 @@
 /**
  * What releases stored, byte for byte, opens whole. Each folder in `released` is the data directory of a member that
- * ran the commit it is named by.
+ * ran the commit it is named by, or that wrote the format it is named by.
  *
  * All of them raised the counter by 1 to 6 under the keys order-1 to order-6, by an empty object under "one",
  * by 100 without a key, and by 7 under "after". Those with a snapshot went on from there, up to 241.
@@ -8,6 +8,7 @@
 import { cpSync, existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
+import { raiseRequest, withManifests } from "../../node/src/commands/clusterVersion.ts";
 import { counterKey } from "../../node/src/commands/counter.ts";
 import { lookupIn, userIn } from "../../node/src/commands/etcd/rights.ts";
 import { type CommandEntry, createStateMachine } from "../../node/src/commands/stateMachine.ts";
@@ -18,10 +19,13 @@ import type { Recovered } from "../../node/src/runtime/ports.ts";
 import { createReplicated } from "../../node/src/runtime/state/replicated.ts";
 import { formerIncrementAt } from "../../node/src/services/counter/former.ts";
 import { counter } from "../../node/src/services/counter/index.ts";
+import { parseManifest } from "../../node/src/storage/storeFiles/manifest.ts";
 import { bytesOf } from "../../node/src/store/bytes.ts";
 import { versionAt } from "../../node/src/store/keyspace.ts";
 import { finish } from "../../node/src/store/steps.ts";
 import type { Store } from "../../node/src/store/store.ts";
+import { StoredVersion } from "../../node/src/store/storedValues.ts";
+import { encodePut, openDiskMember, takeSteps } from "../support/diskMember.ts";
 import { temporaryFolder } from "../support/folders.ts";
 import { loneHost, loneUrl } from "../support/loneStore.ts";
 import { storeOptions } from "../support/raising.ts";
@@ -44,10 +48,15 @@ const options = {
 const valueIn = ({ data }: Store, key: string) =>
   versionAt(data, bytesOf(key), Number.POSITIVE_INFINITY)?.value ?? null;
 
+function copyReleased(name: string): string {
+  const directory = temporaryFolder();
+  cpSync(join(import.meta.dirname, "released", name), directory, { recursive: true });
+  return directory;
+}
+
 /** @param withSnapshot false: the whole log is read from its first entry on */
 async function recovered(commit: string, withSnapshot: boolean): Promise<Recovered> {
-  const directory = temporaryFolder();
-  cpSync(join(import.meta.dirname, "released", commit), directory, { recursive: true });
+  const directory = copyReleased(commit);
   if (!withSnapshot) rmSync(join(directory, "snapshot"), { force: true });
   const { journal, lines, counted } = await openNoting(directory);
   expect({ lines, counted }).toEqual({ lines: [], counted: [] });
@@ -121,4 +130,60 @@ describe.each(ways)("data of $commit, with a snapshot: $withSnapshot", (each) =>
     expect(raise("order-5", { by: 6 })).toMatchObject({ fault: { code: "idempotency.mismatch" } });
     expect(answer(raise("new", { by: 2 }))).toMatchObject({ value: each.count + 2, index });
   });
+});
+
+test.each(kept)(
+  "data of $commit are converted to a manifest at cluster version 3",
+  async (each) => {
+    const directory = copyReleased(each.commit);
+    const large = "large ".repeat(50);
+    const before = await openDiskMember(directory, options);
+    await before.propose(encodePut("large", large));
+    await before.propose(raiseRequest(withManifests));
+    // A snapshot in a former layout is replaced at once, however few entries follow it.
+    await before.takeSnapshot(before.recovered.snapshot === null ? 1 : Number.POSITIVE_INFINITY);
+    await takeSteps(before.machine.buildTree());
+    const stateHash = await takeSteps(before.machine.hash());
+    const wholeState = await takeSteps(before.machine.capture());
+    await before.close();
+
+    const { machine, recovered: read, lines, counted } = await openDiskMember(directory, options);
+    expect(parseManifest(read.snapshot?.state ?? expect.fail())?.values).toHaveLength(1);
+    expect({ entries: read.entries, lines, counted }).toEqual({
+      entries: [],
+      lines: [],
+      counted: [],
+    });
+    await takeSteps(machine.buildTree());
+    expect(await takeSteps(machine.hash())).toBe(stateHash);
+    expect(await takeSteps(machine.capture())).toEqual(wholeState);
+    expect(valueIn(machine.store(), counterKey)).toBe(String(each.count));
+    expect(valueIn(machine.store(), "large")).toBe(large);
+  },
+);
+
+/** It continues 2ec4a629: two puts, a snapshot, an overwrite, another snapshot, and a put that is only in the log. */
+test("a directory with state 3 opens with its incremental index, values in files and history", async () => {
+  const {
+    machine,
+    recovered: read,
+    lines,
+    counted,
+  } = await openDiskMember(copyReleased("state-3"));
+  expect({ lines, counted }).toEqual({ lines: [], counted: [] });
+  expect(parseManifest(read.snapshot?.state ?? expect.fail())?.index).toHaveLength(2);
+  const store = machine.store();
+  const first = versionAt(store.data, bytesOf("large"), 124);
+  expect(first).toBeInstanceOf(StoredVersion);
+  expect(first).toMatchObject({ value: "first ".repeat(50), modRevision: 124, version: 1 });
+  expect(valueIn(store, "large")).toBe("second ".repeat(50));
+  expect(valueIn(store, "other")).toBe("other ".repeat(50));
+  expect(valueIn(store, "logged")).toBe("logged ".repeat(50));
+  expect(valueIn(store, "greeting")).toBe("hello3");
+  expect(valueIn(store, counterKey)).toBe("241");
+  expect(userIn(lookupIn(store, Number.POSITIVE_INFINITY), "ada")?.roles).toEqual(["reader"]);
+  await takeSteps(machine.buildTree());
+  expect(Buffer.from(await takeSteps(machine.hash()), "latin1").toString("hex")).toBe(
+    "b669d74a7cec22f1abe297810ffa1f3e168c8a23e1d9ad1798e74dbc037c5b91",
+  );
 });

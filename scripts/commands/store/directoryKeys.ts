@@ -6,7 +6,6 @@ import { complain } from "../../lib/terminal.ts";
 import type { Stored } from "./directory.ts";
 import { readValue } from "./directoryValues.ts";
 import { base64, type Saved } from "./file.ts";
-import { keysText } from "./leftOut.ts";
 import { nameOf } from "./restore.ts";
 import type { Selection } from "./selection.ts";
 
@@ -30,14 +29,17 @@ export function listKeys(stored: Stored, selection: Selection, acceptLoss: boole
   );
   const damaged = lost.map((version) => nameOf(describe(version)));
   if (damaged.length > 0) {
-    const loss = `${directory}: the values of ${keysText(damaged.length)} are damaged or missing`;
+    const loss =
+      damaged.length === 1
+        ? `${directory}: the value of 1 key is damaged or missing`
+        : `${directory}: the values of ${damaged.length} keys are damaged or missing`;
     if (!acceptLoss) {
       const more = damaged.length > namedMax ? ", …" : "";
       throw new Error(
         `${loss}: ${damaged.slice(0, namedMax).join(", ")}${more}; expected a folder that also has another member's directory, or --accept-loss`,
       );
     }
-    complain([`warning: ${loss}, and are left out:`, ...damaged].join("\n"));
+    complain([`warning: ${loss}; left out:`, ...damaged].join("\n"));
   }
   return {
     length: intact.length,

@@ -1,7 +1,7 @@
 /**
  * Is loaded into a node before all else (`node --import`), and makes its disk slow or full as a file says. It needs no
- * privileges. Only the journal writes at a position in a file, so only such writes are affected, and the node's log
- * is not.
+ * privileges. Only the journal and the store write at a position in a file, so only such writes are affected, and the
+ * node's log is not.
  *
  * Environment: CHAOS_DISK, the file's path; it holds a `DiskCondition` as JSON.
  */

@@ -1,6 +1,7 @@
-/** Damages one bit of a node's log or snapshot. */
-import { readdir, readFile, rm, writeFile } from "node:fs/promises";
-import { join } from "node:path";
+/** Damages one bit of a node's log, its snapshot, or a file of its index or values. */
+import { readdir, readFile, rm, stat, writeFile } from "node:fs/promises";
+import { extname, join } from "node:path";
+import { dataFileName } from "../../../node/src/storage/storeFiles/dataFile.ts";
 import type { Random } from "../../lib/random.ts";
 
 const journalFile = /^(?:\d+\.segment|snapshot)$/;
@@ -19,11 +20,17 @@ export async function flipBit(folder: string, random: Random): Promise<string> {
 
   const files = names.filter((name) => journalFile.test(name));
   if (files.length === 0) throw new Error(`${folder} holds neither a segment nor a snapshot`);
-  const name = random.pick(files);
+  for (const name of names.filter((each) => dataFileName.test(each))) {
+    // A node may have been killed before it wrote to a new file.
+    if ((await stat(join(folder, name))).size > 0) files.push(name);
+  }
+  // Each kind of file is as likely as the others, however many files it has.
+  const kinds = Map.groupBy(files, (each) => extname(each));
+  const name = random.pick(kinds.get(random.pick([...kinds.keys()].sort())) ?? []);
   const bytes = await readFile(join(folder, name));
   // A segment ends in zeros that hold nothing yet.
   const lastUsed = bytes.findLastIndex((byte) => byte !== 0);
-  const offset = random.integer(0, lastUsed);
+  const offset = random.integer(0, Math.max(lastUsed, 0));
   bytes.writeUInt8(bytes.readUInt8(offset) ^ (1 << random.integer(0, 7)), offset);
   await writeFile(join(folder, name), bytes, { flag: "r+" });
   return `byte ${offset} of ${name}`;

@@ -15,6 +15,7 @@ import {
 import { bytesOf, startingWith } from "../../../../node/src/store/bytes.ts";
 import type { Random } from "../../../lib/random.ts";
 import type { Answer, Held, Transaction } from "../judge/storeHistory.ts";
+import { decodeValue, encodeValue } from "../largeValues.ts";
 
 /** The prefix of all keys that transactions touch. */
 export const prefix = "chaos/txn/";
@@ -42,7 +43,7 @@ export function requestOf({ id, guard, puts, deletes }: Transaction): TxnRequest
       request_delete_range: create(deleteRangeRequest, { key: bytesOf(key) }),
     })),
     ...puts.map((key) => ({
-      request_put: create(putRequest, { key: bytesOf(key), value: bytesOf(id) }),
+      request_put: create(putRequest, { key: bytesOf(key), value: bytesOf(encodeValue(id)) }),
     })),
   ].map((op: Partial<RequestOp>) => create(requestOp, op));
   const { key, modRevision: mod_revision } = guard;
@@ -58,6 +59,10 @@ export function answerOf({ header, succeeded, responses }: TxnResponse): Answer 
   return {
     revision: header?.revision ?? 0,
     succeeded,
-    held: held.map(({ key, value, mod_revision: modRevision }) => ({ key, value, modRevision })),
+    held: held.map(({ key, value, mod_revision: modRevision }) => ({
+      key,
+      value: decodeValue(value),
+      modRevision,
+    })),
   };
 }

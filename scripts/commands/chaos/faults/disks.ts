@@ -50,7 +50,7 @@ const emptyDisk: Fault = {
 
 const flippedBit: Fault = {
   name: "flipped-bit",
-  about: "kill -9 of a node, and a restart with one flipped bit in its log or snapshot",
+  about: "kill -9 of a node, and a restart with one flipped bit in its log, snapshot or values",
   needs: [],
   nodesMin: 3,
   targets: ["leader", "follower"],

@@ -4,6 +4,7 @@
  */
 
 import type { Event as WatchEvent } from "../../../../node/src/commands/etcd/schema.ts";
+import { decodeValue } from "../largeValues.ts";
 
 /** `value` is null where the key was deleted. */
 export type Change = { readonly key: string; readonly value: string | null };
@@ -12,7 +13,7 @@ export type Event = Change & { readonly revision: number };
 /** Converts an event of etcd's API. */
 export function eventOf({ type, kv }: WatchEvent): Event {
   const { key = "", value = "", mod_revision: revision = 0 } = kv ?? {};
-  return { revision, key, value: type === "PUT" ? value : null };
+  return { revision, key, value: type === "PUT" ? decodeValue(value) : null };
 }
 
 export type SeenChanges = {

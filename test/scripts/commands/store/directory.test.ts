@@ -1,13 +1,15 @@
 /** Reads data directories that releases wrote, as they are left when a cluster is gone. */
-import { cp, mkdtemp, readFile, rm, truncate, writeFile } from "node:fs/promises";
+import { cp, mkdtemp, readdir, readFile, rm, truncate, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { beforeAll, expect, test } from "vitest";
+import { raiseRequest, withManifests } from "../../../../node/src/commands/clusterVersion.ts";
 import { lockDirectory } from "../../../../node/src/storage/lock.ts";
 import { readSaved, writeSaved } from "../../../../scripts/commands/store/file.ts";
 import { stepsOf } from "../../../../scripts/commands/store/formerCounter.ts";
 import { main } from "../../../../scripts/commands/store/main.ts";
 import { host, start } from "../../../node/http/wire.ts";
-import { openNoting } from "../../../node/storage/sample.ts";
+import { flipBit, openNoting } from "../../../node/storage/sample.ts";
+import { encodePut, openDiskMember } from "../../../support/diskMember.ts";
 import { sharedFolder } from "../../../support/folders.ts";
 import { loneStore } from "../../../support/loneStore.ts";
 
@@ -172,6 +174,93 @@ test("a write that a crash cut short is no damage", async () => {
   const segment = join(node, "00000002.segment");
   await truncate(segment, (await readFile(segment)).length - 5);
   expect(await main(["save", `${node}.jsonl`, "--from", node])).toMatchObject({ exitCode: 0 });
+});
+
+async function readValues(file: string): Promise<Record<string, string>> {
+  const text = (encoded: string) => Buffer.from(encoded, "base64").toString();
+  const { keys, close } = await readSaved(file);
+  const values: Record<string, string> = {};
+  for await (const { key, value } of keys) values[text(key)] = text(value);
+  await close();
+  return values;
+}
+
+async function findFile(node: string, extension: string): Promise<string> {
+  return join(node, (await readdir(node)).find((name) => name.endsWith(extension)) ?? "");
+}
+
+/** Overwrites a byte of the value that begins with this text. */
+async function damageValue(node: string, text: string): Promise<void> {
+  const file = await findFile(node, ".values");
+  flipBit(file, (await readFile(file)).indexOf(text));
+}
+
+async function readFiles(node: string): Promise<readonly (readonly [string, string])[]> {
+  const names = (await readdir(node)).filter((name) => !name.startsWith("lock"));
+  return Promise.all(names.map(async (name) => [name, await readFile(join(node, name), "hex")]));
+}
+
+const inState3 = {
+  greeting: "hello3",
+  large: "second ".repeat(50),
+  leased: "mine",
+  logged: "logged ".repeat(50),
+  other: "other ".repeat(50),
+};
+
+test("a directory whose snapshot is a manifest is saved and restored, and stays unchanged", async () => {
+  const node = await copyOf("state-3");
+  const before = await readFiles(node);
+  await main(["save", `${node}.jsonl`, "--from", node]);
+  expect(await readValues(`${node}.jsonl`)).toEqual(inState3);
+  const { store } = await startCluster();
+  expect(await store("restore", node, "--leased")).toMatchObject({ document: { put: 5 } });
+  await store("save", `${node}.again`);
+  expect(await readValues(`${node}.again`)).toEqual(inState3);
+  expect(await readFiles(node)).toEqual(before);
+});
+
+test("a damaged value is refused by its key before anything is put, or left out if that is accepted", async () => {
+  const node = await copyOf("state-3");
+  await damageValue(node, "other ");
+  const { store } = await startCluster();
+  const refusal = /1 key is damaged or missing: "other"; .* --accept-loss/;
+  await expect(store("restore", node)).rejects.toThrow(refusal);
+  await expect(main(["save", `${node}.jsonl`, "--from", node])).rejects.toThrow(refusal);
+  expect(await store("restore", node, "--prefix", "large")).toMatchObject({ document: { put: 1 } });
+  expect(await store("restore", node, "--accept-loss")).toMatchObject({
+    document: { put: 2, there: 1, damaged: ['"other"'] },
+  });
+});
+
+test("a damaged old version of a key is no loss", async () => {
+  const node = await copyOf("state-3");
+  await damageValue(node, "first ");
+  await main(["save", `${node}.jsonl`, "--from", node]);
+  expect(await readValues(`${node}.jsonl`)).toEqual(inState3);
+});
+
+test("a missing file of the index counts as a damaged snapshot", async () => {
+  const node = await copyOf("state-3");
+  await rm(await findFile(node, ".index"));
+  await expect(main(["restore", node])).rejects.toThrow(/snapshot is damaged.* --accept-loss/);
+});
+
+test.each(["files", "log"])("a lost value is taken from another member's %s", async (place) => {
+  const node = await copyOf("2ec4a629");
+  const other = join(node, "../node2");
+  await cp(node, other, { recursive: true });
+  const [leader, follower] = [await openDiskMember(node), await openDiskMember(other)];
+  const large = "large ".repeat(50);
+  await follower.append(await leader.propose(raiseRequest(withManifests)));
+  await follower.append(await leader.propose(encodePut("large", large)));
+  if (place === "files") await follower.takeSnapshot();
+  await leader.propose(encodePut("later", "only here"));
+  await leader.takeSnapshot();
+  await Promise.all([leader.close(), follower.close()]);
+  await rm(await findFile(node, ".values"));
+  await main(["save", `${node}.jsonl`, "--from", join(node, "..")]);
+  expect(await readValues(`${node}.jsonl`)).toMatchObject({ large, later: "only here" });
 });
 
 test.each([

@@ -1,5 +1,5 @@
-import { readdirSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { cpSync, readdirSync, writeFileSync } from "node:fs";
+import { extname, join } from "node:path";
 import { expect, test } from "vitest";
 import { randomOf } from "../../../../scripts/lib/random.ts";
 import { flipBit } from "../../../../scripts/testbed/diskFaults/flipBit.ts";
@@ -21,6 +21,16 @@ test("the files that earlier flips damaged are deleted", async () => {
   }
   await flipBit(folder, randomOf(1));
   expect(readdirSync(folder)).toEqual(before);
+});
+
+test("flips reach the log, the snapshot, the index and the values", async () => {
+  const folder = temporaryFolder();
+  cpSync(join(import.meta.dirname, "../../../node/released/state-3"), folder, { recursive: true });
+  writeFileSync(join(folder, `${"0".repeat(24)}.values`), "");
+  const random = randomOf(1);
+  const kinds = new Set<string>();
+  for (let flips = 0; flips < 40; flips += 1) kinds.add(extname(await flipBit(folder, random)));
+  expect([...kinds].sort()).toEqual(["", ".index", ".segment", ".values"]);
 });
 
 test("a folder without a log is refused", async () => {

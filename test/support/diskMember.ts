@@ -1,0 +1,95 @@
+/** A member's state on a real data directory, without consensus: every entry is committed at once. */
+import { expect } from "vitest";
+import { create } from "../../node/src/commands/etcd/message.ts";
+import { putRequest } from "../../node/src/commands/etcd/schema.ts";
+import { transactionOf } from "../../node/src/commands/etcd/singlePut.ts";
+import { encode } from "../../node/src/commands/etcd/wire.ts";
+import { encodeRequest } from "../../node/src/commands/request.ts";
+import {
+  createStateMachine,
+  type StateMachineOptions,
+} from "../../node/src/commands/stateMachine.ts";
+import { emptyFrontier, extend } from "../../node/src/consensus/checkpoints/merkle.ts";
+import { type Entry, makeEntry } from "../../node/src/consensus/state/entry.ts";
+import { origin } from "../../node/src/consensus/state/log.ts";
+import { type Captured, createCapturer } from "../../node/src/runtime/state/captures.ts";
+import { sha256Chain, sha256Tree } from "../../node/src/storage/digest.ts";
+import { bytesOf } from "../../node/src/store/bytes.ts";
+import type { Steps } from "../../node/src/store/steps.ts";
+import { appending, membership, openNoting, positionOf } from "../node/storage/sample.ts";
+import { storeOptions } from "./raising.ts";
+
+/** The manifest in test/node/released is sealed with this key. */
+const sealKey = Buffer.alloc(32, 3);
+
+export async function openDiskMember(
+  directory: string,
+  options: StateMachineOptions = storeOptions,
+) {
+  const { journal, lines, counted } = await openNoting(directory, { segmentBytesMax: 65_536 });
+  const { snapshot, entries } = journal.recovered;
+  const files = journal.openStoreFiles({ sealKey, resident: [], fetchValues: async () => {} });
+  const machine = createStateMachine({ ...options, values: files.values });
+  const capturer = createCapturer(machine, files);
+  let last = snapshot?.at ?? origin;
+  let tree = snapshot?.tree ?? emptyFrontier;
+
+  function apply(entry: Entry): void {
+    if (entry.body.kind === "command") machine.apply({ ...entry, payload: entry.body.payload });
+    last = positionOf(entry);
+    tree = extend(tree, [entry.hash], sha256Tree);
+  }
+
+  async function append(entry: Entry): Promise<void> {
+    await journal.write([appending([entry])]);
+    apply(entry);
+  }
+
+  if (snapshot !== null) {
+    const { at, state } = snapshot;
+    const steps = machine.restoreWith({ ...at, state }, (decode) => files.read(snapshot, decode));
+    expect(await takeSteps(steps)).toBe(true);
+    files.noteRestored();
+    capturer.restart(snapshot);
+  }
+  entries.forEach(apply);
+
+  return {
+    machine,
+    lines,
+    counted,
+    recovered: { snapshot, entries },
+    /** Takes an entry that another member has proposed. */
+    append,
+    async propose(request: Uint8Array): Promise<Entry> {
+      const place = { index: last.index + 1, term: last.term, timeMs: 1_800_000_000_000 };
+      const payload = machine.propose(request, place).payload ?? expect.fail();
+      const entry = makeEntry(place, { kind: "command", payload }, last.hash, sha256Chain);
+      await append(entry);
+      return entry;
+    },
+    /** Resolves once a snapshot is durable. It must be due, with one snapshot in `everyEntries`. */
+    async takeSnapshot(everyEntries = 1): Promise<void> {
+      const { state } = await new Promise<Captured>((resolve) => {
+        capturer.capture(last, everyEntries, resolve);
+      });
+      const taken = { at: last, membership: snapshot?.membership ?? membership, tree, state };
+      await journal.write([{ kind: "snapshot", snapshot: taken, keepAfter: last.index }]);
+    },
+    close: () => journal.close(),
+  };
+}
+
+export function encodePut(key: string, value: string): Uint8Array {
+  const put = create(putRequest, { key: bytesOf(key), value: bytesOf(value) });
+  const command = transactionOf(Buffer.from(encode(putRequest, put)).toString("latin1"));
+  return encodeRequest({ caller: null, idempotencyKey: null, service: "etcd/txn", command });
+}
+
+export async function takeSteps<Result>(steps: Steps<Result>): Promise<Result> {
+  for (;;) {
+    const next = steps.next();
+    if (next.done === true) return next.value;
+    await next.value;
+  }
+}
