@@ -15,8 +15,8 @@ const keysAtOnce = 2_000;
  * yet. The keyspace may change before the rest is counted.
  */
 export function countSomeKeys(space: Keyspace, { from, to }: Interval, revision: number): KeyCount {
-  const { runs, summaries } = space.newest;
-  const [first, last] = [runFor(runs, from), to === null ? runs.length - 1 : runFor(runs, to)];
+  const { runs, bounds, summaries } = space.newest;
+  const [first, last] = [runFor(bounds, from), to === null ? runs.length - 1 : runFor(bounds, to)];
   let [count, looked] = [0, 0];
   for (let number = first; number <= last; number += 1) {
     const run = runs[number] ?? [];

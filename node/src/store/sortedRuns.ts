@@ -5,7 +5,7 @@
  * An insertion moves at most the items of one run and, when a run is split, the list of runs. With
  * a million keys those are some thousand pointers, which costs less than balancing a tree.
  */
-import type { Bytes, Interval } from "./bytes.ts";
+import { type Bytes, type Interval, noBytes } from "./bytes.ts";
 
 type Keyed = { readonly key: Bytes };
 
@@ -18,6 +18,11 @@ export type Summary<Item> = {
 export type SortedRuns<Item extends Keyed> = {
   /** No run is empty, unless it is the only one. */
   readonly runs: Item[][];
+  /**
+   * For each run, a key that is at most its first, and above all keys of earlier runs. Searching these takes fewer
+   * reads of scattered memory than looking into the runs.
+   */
+  readonly bounds: Bytes[];
   /** One for each run; null until a reader sets it, and again after the run is split or loses an item. */
   readonly summaries: (Summary<Item> | null)[];
   size: number;
@@ -26,22 +31,25 @@ export type SortedRuns<Item extends Keyed> = {
 const itemsMax = 512;
 
 export function emptyRuns<Item extends Keyed>(): SortedRuns<Item> {
-  return { runs: [[]], summaries: [null], size: 0 };
+  return { runs: [[]], bounds: [noBytes], summaries: [null], size: 0 };
 }
 
-export function find<Item extends Keyed>({ runs }: SortedRuns<Item>, key: Bytes): Item | null {
-  const run = runs[runFor(runs, key)] ?? [];
+export function find<Item extends Keyed>(
+  { runs, bounds }: SortedRuns<Item>,
+  key: Bytes,
+): Item | null {
+  const run = runs[runFor(bounds, key)] ?? [];
   const item = run[placeIn(run, key)];
   return item?.key === key ? item : null;
 }
 
 /** @returns the item with the same key that was replaced; null if there was none */
 export function insert<Item extends Keyed>(into: SortedRuns<Item>, item: Item): Item | null {
-  const { runs, summaries } = into;
+  const { runs, bounds, summaries } = into;
   const last = runs.at(-1)?.at(-1);
   // A snapshot's keys arrive in order, so most go to the end.
   const isBehind = last !== undefined && last.key < item.key;
-  const number = isBehind ? runs.length - 1 : runFor(runs, item.key);
+  const number = isBehind ? runs.length - 1 : runFor(bounds, item.key);
   const run = runs[number] ?? [];
   const place = isBehind ? run.length : placeIn(run, item.key);
   const former = run[place];
@@ -56,7 +64,9 @@ export function insert<Item extends Keyed>(into: SortedRuns<Item>, item: Item): 
   if (run.length <= itemsMax) return null;
   // Keys that arrive in order leave full runs behind.
   const isLast = place === run.length - 1 && number === runs.length - 1;
-  runs.splice(number + 1, 0, run.splice(isLast ? place : itemsMax / 2));
+  const upper = run.splice(isLast ? place : itemsMax / 2);
+  runs.splice(number + 1, 0, upper);
+  bounds.splice(number + 1, 0, upper[0]?.key ?? item.key);
   summaries.splice(number, 1, null, null);
   return null;
 }
@@ -71,8 +81,8 @@ function updateSummary<Item extends Keyed>(
 }
 
 export function remove<Item extends Keyed>(from: SortedRuns<Item>, key: Bytes): void {
-  const { runs, summaries } = from;
-  const number = runFor(runs, key);
+  const { runs, bounds, summaries } = from;
+  const number = runFor(bounds, key);
   const run = runs[number] ?? [];
   const place = placeIn(run, key);
   if (run[place]?.key !== key) return;
@@ -81,6 +91,7 @@ export function remove<Item extends Keyed>(from: SortedRuns<Item>, key: Bytes): 
   summaries[number] = null;
   if (run.length > 0 || runs.length === 1) return;
   runs.splice(number, 1);
+  bounds.splice(number, 1);
   summaries.splice(number, 1);
 }
 
@@ -94,8 +105,8 @@ export function replaceWithin<Item extends Keyed>(
   { from, to }: Interval,
   other: (item: Item) => Item,
 ): void {
-  const { runs } = within;
-  const [first, last] = [runFor(runs, from), to === null ? runs.length - 1 : runFor(runs, to)];
+  const { runs, bounds } = within;
+  const [first, last] = [runFor(bounds, from), to === null ? runs.length - 1 : runFor(bounds, to)];
   for (let number = first; number <= last; number += 1) {
     const run = runs[number] ?? [];
     const end = number === last && to !== null ? placeIn(run, to) : run.length;
@@ -113,11 +124,11 @@ export function replaceWithin<Item extends Keyed>(
  * Visits the items from `key` on, in order, until `visit` returns false. Change nothing meanwhile.
  */
 export function visitFrom<Item extends Keyed>(
-  { runs }: SortedRuns<Item>,
+  { runs, bounds }: SortedRuns<Item>,
   key: Bytes,
   visit: (item: Item) => boolean,
 ): void {
-  let number = runFor(runs, key);
+  let number = runFor(bounds, key);
   let place = placeIn(runs[number] ?? [], key);
   for (; number < runs.length; number += 1) {
     const run = runs[number] ?? [];
@@ -131,10 +142,10 @@ export function visitFrom<Item extends Keyed>(
 
 /** The number of items in the interval. Only the first and the last run are searched. */
 export function countWithin<Item extends Keyed>(
-  { runs }: SortedRuns<Item>,
+  { runs, bounds }: SortedRuns<Item>,
   { from, to }: Interval,
 ): number {
-  const [first, last] = [runFor(runs, from), to === null ? runs.length - 1 : runFor(runs, to)];
+  const [first, last] = [runFor(bounds, from), to === null ? runs.length - 1 : runFor(bounds, to)];
   let count = -placeIn(runs[first] ?? [], from);
   for (let number = first; number < last; number += 1) count += runs[number]?.length ?? 0;
   const end = runs[last] ?? [];
@@ -143,23 +154,23 @@ export function countWithin<Item extends Keyed>(
 
 /** A key about a thousand items into the interval; null if it has no more than that. */
 export function pageEndIn<Item extends Keyed>(
-  { runs }: SortedRuns<Item>,
+  { runs, bounds }: SortedRuns<Item>,
   { from, to }: Interval,
 ): Bytes | null {
-  const key = runs[runFor(runs, from) + runsInPage]?.[0]?.key ?? null;
+  const key = runs[runFor(bounds, from) + runsInPage]?.[0]?.key ?? null;
   return key !== null && (to === null || key < to) ? key : null;
 }
 
 const runsInPage = 3;
 
-/** The last run that begins at or before `key`, or the first run if none does. */
-export function runFor(runs: readonly (readonly Keyed[])[], key: Bytes): number {
+/** The run in which `key` belongs. */
+export function runFor(bounds: readonly Bytes[], key: Bytes): number {
   let low = 0;
-  let high = runs.length - 1;
+  let high = bounds.length - 1;
   while (low < high) {
     const middle = (low + high + 1) >>> 1;
-    const first = runs[middle]?.[0];
-    if (first !== undefined && first.key <= key) low = middle;
+    const bound = bounds[middle];
+    if (bound !== undefined && bound <= key) low = middle;
     else high = middle - 1;
   }
   return low;

@@ -33,9 +33,12 @@ export class FileReader {
     this.path = join(directory, name);
   }
 
-  /** @returns fewer bytes if the file is shorter, is missing or cannot be read */
-  async read(offset: number, length: number): Promise<Buffer> {
-    const bytes = Buffer.allocUnsafe(length);
+  /**
+   * @param into a buffer to reuse, of `length` or more
+   * @returns fewer bytes if the file is shorter, is missing or cannot be read
+   */
+  async read(offset: number, length: number, into?: Buffer): Promise<Buffer> {
+    const bytes = into?.subarray(0, length) ?? Buffer.allocUnsafe(length);
     this.#readsUnderWay += 1;
     try {
       const descriptor = this.#descriptor ?? this.#adopt(await openFile(this.path, "r", 0o600));
@@ -50,8 +53,8 @@ export class FileReader {
   }
 
   /** The same, blocking the event loop. */
-  readNow(offset: number, length: number): Buffer {
-    const bytes = Buffer.allocUnsafe(length);
+  readNow(offset: number, length: number, into?: Buffer): Buffer {
+    const bytes = into?.subarray(0, length) ?? Buffer.allocUnsafe(length);
     try {
       const descriptor = this.#descriptor ?? this.#adopt(openSync(this.path, "r"));
       return bytes.subarray(0, readSync(descriptor, bytes, 0, length, offset));

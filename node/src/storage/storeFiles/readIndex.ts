@@ -1,7 +1,7 @@
 /** Builds the store from a manifest's index. No value in a file is read. */
 import { hash } from "node:crypto";
 import { reader } from "../../store/codec.ts";
-import { compactTo, lay, replay, type Version } from "../../store/keyspace.ts";
+import { compactTo, lay, replayAll, type Version } from "../../store/keyspace.ts";
 import { type Steps, waitFor } from "../../store/steps.ts";
 import { emptyStore, historyBegin, type Store } from "../../store/store.ts";
 import type { ValueFile } from "../../store/storedValues.ts";
@@ -11,6 +11,8 @@ import { countIndexBytes, listPieces, type Manifest, type Piece } from "./manife
 
 /** Takes about 0.3 ms. */
 const recordsAtOnce = 128;
+/** More at once are faster, but the compacted ones among them stay in memory meanwhile. */
+const changesAtOnce = 524_288;
 
 export type ReadIndexOptions = {
   readonly directory: string;
@@ -29,17 +31,25 @@ export function* readIndex(
   const begin = historyBegin(manifest.at);
   const totalBytes = countIndexBytes(manifest.index);
   let doneBytes = 0;
+  const changes: Version[] = [];
+  const buffer = Buffer.allocUnsafeSlow(measureLongestPiece(manifest));
   const take: Readonly<Record<Piece["kind"], (record: Version) => unknown>> = {
     system: (record) => lay(store.system, record),
     keys: (record) => lay(store.data, record),
-    changes: (record) => replay(store.data, record),
+    changes: (record) => changes.push(record),
   };
+
+  function* replayChanges(): Steps<void> {
+    yield* replayAll(store.data, changes.splice(0));
+    // Earlier files have history that was compacted later.
+    while (!compactTo(store.data, begin, recordsAtOnce)) yield;
+  }
 
   function* readPiece(content: FileReader, piece: Piece): Steps<boolean> {
     const { kind, offset, length } = piece;
     const bytes = isBlocking
-      ? content.readNow(offset, length)
-      : yield* waitFor(content.read(offset, length));
+      ? content.readNow(offset, length, buffer)
+      : yield* waitFor(content.read(offset, length, buffer));
     content.close();
     if (!isPiece(piece, bytes)) return false;
     const from = reader(bytes);
@@ -47,10 +57,8 @@ export function* readIndex(
       const record = readRecord(from, files);
       if (record === null) return false;
       take[kind](record);
-      if (taken % recordsAtOnce !== 0) continue;
-      // Earlier files have history that was compacted later.
-      compactTo(store.data, begin, recordsAtOnce);
-      yield (doneBytes + from.at) / totalBytes;
+      if (changes.length === changesAtOnce) yield* replayChanges();
+      if (taken % recordsAtOnce === 0) yield (doneBytes + from.at) / totalBytes;
     }
     return true;
   }
@@ -63,7 +71,7 @@ export function* readIndex(
       doneBytes += piece.length;
     }
   }
-  while (!compactTo(store.data, begin, recordsAtOnce)) yield;
+  yield* replayChanges();
   store.data.revision = manifest.at.data;
   store.system.revision = manifest.at.system;
   store.compacted = manifest.at.compacted;
@@ -75,12 +83,18 @@ export function isPiece(piece: Piece, bytes: Uint8Array): boolean {
 }
 
 export function isIndexWhole(directory: string, manifest: Manifest): boolean {
+  const buffer = Buffer.allocUnsafeSlow(measureLongestPiece(manifest));
   return manifest.index.every((file) => {
     const content = new FileReader(directory, file.name);
     const isWhole = listPieces(file).every((piece) =>
-      isPiece(piece, content.readNow(piece.offset, piece.length)),
+      isPiece(piece, content.readNow(piece.offset, piece.length, buffer)),
     );
     content.close();
     return isWhole;
   });
+}
+
+/** One buffer serves for all pieces. A new one for each would stay in the process's memory long after its use. */
+function measureLongestPiece({ index }: Manifest): number {
+  return index.flatMap(listPieces).reduce((longest, { length }) => Math.max(longest, length), 0);
 }

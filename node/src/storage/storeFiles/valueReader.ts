@@ -46,6 +46,8 @@ const runBytesMax = 262_144;
 export function createValueReader(options: ValueReaderOptions): CheckedReader {
   const { cache, findUnwritten, repair } = options;
   const inTurn = createLimiter(readsAtOnceMax);
+  /** At most one for each read at once. New ones would pile up until the garbage collector frees them. */
+  const spareBuffers: Buffer[] = [];
   const loading = new Map<StoredVersion, Promise<void>>();
 
   const unwrittenOf = (version: StoredVersion) =>
@@ -64,14 +66,17 @@ export function createValueReader(options: ValueReaderOptions): CheckedReader {
       else take(version, bytes);
     }
     async function readRun({ file, start, end, parts }: Run): Promise<void> {
-      const read = await inTurn(() => file.content.read(start, end - start));
+      const buffer = spareBuffers.pop() ?? Buffer.allocUnsafeSlow(2 * runBytesMax);
+      const into = end - start <= buffer.length ? buffer : undefined;
+      const read = await file.content.read(start, end - start, into);
       for (const { version, offset } of parts) {
         const bytes = read.subarray(offset - start, offset - start + fileBytesOf(version));
         if (isValueOf(version, bytes)) take(version, bytes);
         else damaged.push(version);
       }
+      spareBuffers.push(buffer);
     }
-    await Promise.all(findRuns(onDisk).map(readRun));
+    await Promise.all(findRuns(onDisk).map((run) => inTurn(() => readRun(run))));
     return damaged;
   }
 

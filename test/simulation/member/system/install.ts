@@ -23,7 +23,7 @@ const replacedInStorage: Readonly<Record<string, string>> = {
 
 /** Smaller portions of long work, by file and constant. With them a hundred keys take as many steps as 30,000. */
 const portions: Readonly<Record<string, Readonly<Record<string, number>>>> = {
-  "store/keyspace.ts": { keysAtOnce: 3 },
+  "store/keyspace.ts": { keysAtOnce: 3, changesInGroup: 4 },
   "store/sortedRuns.ts": { itemsMax: 8 },
   "store/keyCount.ts": { keysAtOnce: 8 },
   "store/changes.ts": { blockLength: 16 },
@@ -42,7 +42,7 @@ const portions: Readonly<Record<string, Readonly<Record<string, number>>>> = {
   "storage/storeFiles/valueReader.ts": { gapBytesMax: 64, runBytesMax: 512 },
   "storage/storeFiles/cleaning.ts": { wasteBytesMin: 2_048, batchBytes: 1_024 },
   "storage/storeFiles/writeIndex.ts": { pieceBytes: 2_048, recordsAtOnce: 8 },
-  "storage/storeFiles/readIndex.ts": { recordsAtOnce: 8 },
+  "storage/storeFiles/readIndex.ts": { recordsAtOnce: 8, changesAtOnce: 40 },
   "storage/storeFiles/fetchFiles.ts": { pieceBytes: 1_024 },
   "store/storedValues.ts": { loadedBytesMax: 1_024 },
   "runtime/state/replicated.ts": { commitMsMax: 1 },
