@@ -81,6 +81,9 @@ export class StoredVersion implements Version, ValuePlace {
   }
 }
 
+/** The beginning of the error's message. Only the message is passed on from the leader. */
+export const unavailableValueText = "the value written at revision";
+
 export class ValueUnavailableError extends ClusterError<{
   readonly code: "value.unavailable";
   readonly revision: number;
@@ -88,7 +91,7 @@ export class ValueUnavailableError extends ClusterError<{
   constructor(revision: number) {
     super(
       { code: "value.unavailable", revision },
-      `the value written at revision ${revision} is damaged on this member's disk, and no other member has ` +
+      `${unavailableValueText} ${revision} is damaged on this member's disk, and no other member has ` +
         "supplied it: try again when the others are up, or overwrite or delete its key",
     );
   }
