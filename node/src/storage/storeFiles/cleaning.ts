@@ -9,7 +9,7 @@ import { type Keyspace, visitVersions } from "../../store/keyspace.ts";
 import { type Steps, waitFor } from "../../store/steps.ts";
 import { batchesOf, fileBytesOf, StoredVersion } from "../../store/storedValues.ts";
 import type { ValueFiles } from "./valueFiles.ts";
-import { type OpenValueFile, openFileOf } from "./valueReader.ts";
+import { diskBytesOf, type OpenValueFile, openFileOf } from "./valueReader.ts";
 
 /** Less is not worth a snapshot. */
 const wasteBytesMin = 16_777_216;
@@ -18,7 +18,7 @@ const keptShareMax = 2 / 3;
 const movedShareMax = 1 / 5;
 
 export function isCleaningDue(files: readonly OpenValueFile[], { fileBytes }: Keyspace): boolean {
-  const allBytes = files.reduce((sum, { bytes }) => sum + bytes, 0);
+  const allBytes = files.reduce((sum, file) => sum + diskBytesOf(file), 0);
   return allBytes - fileBytes > wasteBytesMin && fileBytes < allBytes * keptShareMax;
 }
 
@@ -37,8 +37,8 @@ export function* clean(data: Keyspace, options: CleaningOptions): Steps<OpenValu
   const byFile = yield* groupByFile(data);
   const candidates = files
     .map((file) => ({ file, ...(byFile.get(file) ?? { versions: [], bytes: 0 }) }))
-    .filter(({ file, bytes }) => bytes < file.bytes * keptShareMax)
-    .sort((a, b) => a.bytes / a.file.bytes - b.bytes / b.file.bytes);
+    .filter(({ file, bytes }) => bytes < diskBytesOf(file) * keptShareMax)
+    .sort((a, b) => a.bytes / diskBytesOf(a.file) - b.bytes / diskBytesOf(b.file));
   byFile.clear();
   const emptied: OpenValueFile[] = [];
   let movedBytes = 0;

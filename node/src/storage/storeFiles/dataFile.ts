@@ -3,7 +3,7 @@
  * random, so a copy at another member has the same name and the same bytes, though perhaps not all of them yet.
  */
 import { randomBytes } from "node:crypto";
-import { closeSync, open, openSync, read, readdirSync, readSync } from "node:fs";
+import { closeSync, open, openSync, read, readdirSync, readSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import type { Disk } from "../disk.ts";
@@ -54,13 +54,33 @@ export class FileReader {
 
   /** The same, blocking the event loop. */
   readNow(offset: number, length: number, into?: Buffer): Buffer {
+    try {
+      return this.readOrThrow(offset, length, into);
+    } catch (error) {
+      if (!isSystemError(error)) throw error;
+      return Buffer.alloc(0);
+    }
+  }
+
+  /** Blocks too. @returns fewer bytes only if the file is shorter or missing @throws any other error of the system */
+  readOrThrow(offset: number, length: number, into?: Buffer): Buffer {
     const bytes = into?.subarray(0, length) ?? Buffer.allocUnsafe(length);
     try {
       const descriptor = this.#descriptor ?? this.#adopt(openSync(this.path, "r"));
       return bytes.subarray(0, readSync(descriptor, bytes, 0, length, offset));
     } catch (error) {
-      if (!isSystemError(error)) throw error;
+      if (!isSystemError(error) || error.code !== "ENOENT") throw error;
       return bytes.subarray(0, 0);
+    }
+  }
+
+  /** @returns the file's size; 0 if it is missing or cannot be read */
+  measure(): number {
+    try {
+      return statSync(this.path, { throwIfNoEntry: false })?.size ?? 0;
+    } catch (error) {
+      if (!isSystemError(error)) throw error;
+      return 0;
     }
   }
 

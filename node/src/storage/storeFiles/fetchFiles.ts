@@ -1,7 +1,7 @@
 /**
  * Fetches the files that another member's manifest names, piece by piece. Each piece is durable before the next one is
- * written, so after an interruption or a restart a file goes on from its length. A later manifest shares most files with
- * an earlier one, and only the rest is fetched.
+ * written, so after an interruption or a restart a file goes on from its last piece, which may be torn. A later manifest
+ * shares most files with an earlier one, and only the rest is fetched.
  *
  * The index is checked here. Values are checked against it after it has been read (maintenance.ts).
  */
@@ -17,6 +17,8 @@ export type FetchFilesOptions = {
   readonly directory: string;
   readonly disk: Disk;
   readonly from: FetchPiece;
+  /** By file of values: the length up to which no write can be torn. Fetching updates it. */
+  readonly wholeBytes: Map<string, number>;
   readonly onFetched: (bytes: number) => void;
 };
 
@@ -55,11 +57,13 @@ type Wanted = PieceRequest & { readonly accepts: (bytes: Uint8Array) => boolean 
 
 function findMissingValues(
   { name, bytes }: Manifest["values"][number],
-  { directory }: FetchFilesOptions,
+  { directory, wholeBytes }: FetchFilesOptions,
 ): Wanted[] {
   const wanted: Wanted[] = [];
   const size = statSync(join(directory, name), { throwIfNoEntry: false })?.size ?? 0;
-  for (let offset = size; offset < bytes; offset += pieceBytes) {
+  const start = Math.min(size, Math.max(wholeBytes.get(name) ?? 0, size - pieceBytes));
+  wholeBytes.set(name, start);
+  for (let offset = start; offset < bytes; offset += pieceBytes) {
     const length = Math.min(pieceBytes, bytes - offset);
     wanted.push({ name, offset, length, hash: "", accepts: (got) => got.length === length });
   }
@@ -84,7 +88,7 @@ async function fetchPieces(
   wanted: readonly Wanted[],
   options: FetchFilesOptions,
 ): Promise<boolean> {
-  const { directory, disk, from, onFetched } = options;
+  const { directory, disk, from, wholeBytes, onFetched } = options;
   const [first] = wanted;
   if (first === undefined) return true;
   let written = 0;
@@ -96,6 +100,7 @@ async function fetchPieces(
       const next = wanted[written + 1];
       if (next !== undefined) coming = from(next);
       await write(bytes, piece.offset);
+      wholeBytes.set(piece.name, piece.offset + bytes.length);
       onFetched(bytes.length);
       written += 1;
     }

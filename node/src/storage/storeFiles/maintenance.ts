@@ -78,6 +78,7 @@ export function createMaintenance(options: MaintenanceOptions): Maintenance {
     for (const batch of batchesOf([...unavailable], retriedBytesMax)) {
       for (const version of batch) if (!isKept(data, version)) unavailable.delete(version);
       const wanted = batch.filter((version) => unavailable.has(version));
+      // A repair that cannot write the value back adds it again.
       yield* waitFor(values.reader.readAll(wanted, (version) => unavailable.delete(version)));
     }
   }

@@ -82,15 +82,18 @@ export function isPiece(piece: Piece, bytes: Uint8Array): boolean {
   return hash("sha256", bytes, "base64") === piece.hash;
 }
 
+/** @throws the error of a read: it may pass, and must not cost the member its log */
 export function isIndexWhole(directory: string, manifest: Manifest): boolean {
   const buffer = Buffer.allocUnsafeSlow(measureLongestPiece(manifest));
   return manifest.index.every((file) => {
     const content = new FileReader(directory, file.name);
-    const isWhole = listPieces(file).every((piece) =>
-      isPiece(piece, content.readNow(piece.offset, piece.length, buffer)),
-    );
-    content.close();
-    return isWhole;
+    try {
+      return listPieces(file).every((piece) =>
+        isPiece(piece, content.readOrThrow(piece.offset, piece.length, buffer)),
+      );
+    } finally {
+      content.close();
+    }
   });
 }
 

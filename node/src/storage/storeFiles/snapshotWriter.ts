@@ -72,7 +72,7 @@ export function createSnapshotWriter(options: SnapshotWriterOptions): SnapshotWr
       return state;
     } catch (error) {
       if (!isSystemError(error)) throw error;
-      options.onWritten(error);
+      if (resets === resetsBefore) options.onWritten(error);
       return null;
     } finally {
       for (const release of releases) release();
@@ -90,6 +90,8 @@ export function createSnapshotWriter(options: SnapshotWriterOptions): SnapshotWr
       resets += 1;
       last = restored;
       rewritesDone = rewritesRequested;
+      // A snapshot that has failed is not tried again.
+      options.onWritten(null);
     },
     requestRewrite() {
       rewritesRequested += 1;

@@ -25,8 +25,9 @@ import { readIndex } from "./readIndex.ts";
 import { createRetention } from "./retention.ts";
 import { createSnapshotWriter } from "./snapshotWriter.ts";
 import { hasRoom, readSpace } from "./space.ts";
-import { createTransfer } from "./transfer.ts";
+import { createTransfer, type TransferOptions } from "./transfer.ts";
 import { createValueFiles } from "./valueFiles.ts";
+import { diskBytesOf } from "./valueReader.ts";
 import { createValueRepair } from "./valueRepair.ts";
 
 /** The journal's side of the files. */
@@ -52,7 +53,11 @@ const storedBytesMin = 256;
 
 export function openStoreDirectory(options: StoreDirectoryOptions): StoreDirectory {
   const { directory, resident } = options;
-  const parts = createParts(options, () => deleteUnneeded());
+  const removals = new Set<Promise<unknown>>();
+  const parts = createParts(options, {
+    onRelease: () => deleteUnneeded(),
+    removed: () => Promise.all(removals),
+  });
   const { retention, values, maintenance, writer, transfer, unavailable } = parts;
   let { durableFiles } = options;
   /** Until the store is up to date, unknown files may be the beginning of a transfer. */
@@ -63,10 +68,16 @@ export function openStoreDirectory(options: StoreDirectoryOptions): StoreDirecto
     if (phase !== "running") return;
     for (const name of retention.selectUnneeded(tryListing(directory))) {
       const file = values.find(name);
-      if (file !== undefined && !values.appender.isWritten(file)) continue;
-      values.forget(name);
-      options.disk.remove(join(directory, name)).catch(() => undefined);
+      if (file === undefined || values.appender.isWritten(file)) remove(name);
+      else void values.appender.flush().then((isWritten) => isWritten && deleteUnneeded());
     }
+  }
+
+  function remove(name: string): void {
+    values.forget(name);
+    const end = () => removals.delete(removal);
+    const removal: Promise<unknown> = options.disk.remove(join(directory, name)).then(end, end);
+    removals.add(removal);
   }
 
   function* read(
@@ -86,7 +97,12 @@ export function openStoreDirectory(options: StoreDirectoryOptions): StoreDirecto
       unavailable.clear();
       if (manifest !== null) maintenance.requestCheck();
     };
-    if (!isManifest(snapshot.state)) return yield* decodeOlder;
+    if (!isManifest(snapshot.state)) {
+      // Each start writes all values of such a snapshot again, and the disk need not have room for the last copy too.
+      if (phase === "starting")
+        for (const name of retention.selectUnneeded(tryListing(directory))) remove(name);
+      return yield* decodeOlder;
+    }
     if (manifest === null) return null;
     if (!isSealed(snapshot.state, snapshot.at, options.sealKey)) throw unsealed(directory);
     const files = manifest.values.map(({ name, bytes }) => values.open(name, bytes));
@@ -122,10 +138,9 @@ export function openStoreDirectory(options: StoreDirectoryOptions): StoreDirecto
     readValues: values.reader.readOwn,
     hasRoom: async () => hasRoom(await readSpace(directory), countIndex()),
     usage: () => ({
-      bytes: [...retention.inUse()].reduce(
-        (sum, name) => sum + (values.find(name)?.bytes ?? 0),
-        countIndex(),
-      ),
+      bytes: [...retention.inUse()]
+        .flatMap((name) => values.find(name) ?? [])
+        .reduce((sum, file) => sum + diskBytesOf(file), countIndex()),
       unavailableValues: unavailable.size,
     }),
   };
@@ -146,7 +161,10 @@ export function openStoreDirectory(options: StoreDirectoryOptions): StoreDirecto
   };
 }
 
-function createParts(options: StoreDirectoryOptions, onRelease: () => void) {
+function createParts(
+  options: StoreDirectoryOptions,
+  { onRelease, removed }: { readonly onRelease: () => void } & Pick<TransferOptions, "removed">,
+) {
   const { directory, persistence, log, count } = options;
   const retention = createRetention(options.durableFiles, onRelease);
   const unavailable = new Set<StoredVersion>();
@@ -174,7 +192,7 @@ function createParts(options: StoreDirectoryOptions, onRelease: () => void) {
   }
 
   const onWritten = persistence.createReporter();
-  const transfer = createTransfer({ ...shared, onWritten, onDamaged });
+  const transfer = createTransfer({ ...shared, removed, onWritten, onDamaged });
   return { retention, values, maintenance, writer, transfer, unavailable };
 }
 

@@ -27,6 +27,8 @@ export type TransferOptions = {
   readonly count: Count;
   /** Called with the outcome of writing: null if the disk took everything. */
   readonly onWritten: (error: NodeJS.ErrnoException | null) => void;
+  /** Resolves when the files that are being deleted are gone. Until then they would pass for fetched ones. */
+  readonly removed: () => Promise<unknown>;
   readonly onDamaged: (name: string) => void;
 };
 
@@ -41,6 +43,7 @@ export function createTransfer(options: TransferOptions): Transfer {
   let keptUntilMs = Number.POSITIVE_INFINITY;
   let servedMs = Number.NEGATIVE_INFINITY;
   let loggedIndex = 0;
+  let wholeBytes = new Map<string, number>();
 
   const fetch: Transfer["fetch"] = async ({ state, at }, from) => {
     const manifest = parseManifest(state);
@@ -60,7 +63,11 @@ export function createTransfer(options: TransferOptions): Transfer {
     try {
       // Some of these files may be this member's own.
       if (!(await values.appender.flush())) return false;
-      const isWhole = await fetchFiles(manifest, { ...options, from, onFetched });
+      await options.removed();
+      const findWhole = (name: string) =>
+        Math.max(wholeBytes.get(name) ?? 0, values.find(name)?.bytes ?? 0);
+      wholeBytes = new Map(manifest.values.map(({ name }) => [name, findWhole(name)]));
+      const isWhole = await fetchFiles(manifest, { ...options, from, wholeBytes, onFetched });
       if (isWhole) options.onWritten(null);
       return isWhole;
     } catch (error) {

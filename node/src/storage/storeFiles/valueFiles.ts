@@ -47,7 +47,15 @@ export function createValueFiles(options: ValueFilesOptions): ValueFiles {
 
   function open(name: string, bytes: number): OpenValueFile {
     const content = new FileReader(directory, name);
-    const file = files.get(name) ?? { name, reader: forVersions, content, bytes, isDeleted: false };
+    const file = files.get(name) ?? {
+      name,
+      reader: forVersions,
+      content,
+      bytes,
+      foundBytes: 0,
+      isDeleted: false,
+    };
+    if (bytes > 0) file.foundBytes = content.measure();
     file.bytes = Math.max(file.bytes, bytes);
     files.set(name, file);
     return file;

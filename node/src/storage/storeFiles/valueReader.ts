@@ -14,7 +14,9 @@ export type OpenValueFile = ValueFile & {
   readonly content: FileReader;
   /** The file's length, with what is not written yet. */
   bytes: number;
-  /** Set when nothing needs the file any more. A late reader may still have one of its compacted versions. */
+  /** Its size when it was opened. After a crash that is more than any snapshot names. */
+  foundBytes: number;
+  /** Set when nothing needs the file any more. A late reader may still have a version that is compacted, or of a replaced store. */
   isDeleted: boolean;
 };
 
@@ -57,7 +59,10 @@ export function createValueReader(options: ValueReaderOptions): CheckedReader {
     version.cachedAt = cache.add(bytes);
   };
 
-  async function readOwn(versions: readonly StoredVersion[], take: TakeValue) {
+  async function readOwn(
+    versions: readonly StoredVersion[],
+    take: TakeValue,
+  ): Promise<StoredVersion[]> {
     const damaged: StoredVersion[] = [];
     const onDisk: StoredVersion[] = [];
     for (const version of versions) {
@@ -65,6 +70,7 @@ export function createValueReader(options: ValueReaderOptions): CheckedReader {
       if (bytes === null) onDisk.push(version);
       else take(version, bytes);
     }
+    const moved: StoredVersion[] = [];
     async function readRun({ file, start, end, parts }: Run): Promise<void> {
       const buffer = spareBuffers.pop() ?? Buffer.allocUnsafeSlow(2 * runBytesMax);
       const into = end - start <= buffer.length ? buffer : undefined;
@@ -72,20 +78,18 @@ export function createValueReader(options: ValueReaderOptions): CheckedReader {
       for (const { version, offset } of parts) {
         const bytes = read.subarray(offset - start, offset - start + fileBytesOf(version));
         if (isValueOf(version, bytes)) take(version, bytes);
-        else damaged.push(version);
+        else (version.file === file ? damaged : moved).push(version);
       }
       spareBuffers.push(buffer);
     }
     await Promise.all(findRuns(onDisk).map((run) => inTurn(() => readRun(run))));
-    return damaged;
+    // Cleaning may have deleted their former file while the read waited.
+    return moved.length === 0 ? damaged : [...damaged, ...(await readOwn(moved, take))];
   }
 
   async function readAll(versions: readonly StoredVersion[], take: TakeValue) {
     const damaged = await readOwn(versions, take);
-    const { late = [], needed = [] } = Object.groupBy(damaged, (version) =>
-      openFileOf(version).isDeleted ? "late" : "needed",
-    );
-    return needed.length === 0 ? late : [...late, ...(await repair(needed, take))];
+    return damaged.length === 0 ? damaged : repair(damaged, take);
   }
 
   /** Many clients may want the same value at once. */
@@ -130,6 +134,10 @@ export function createValueReader(options: ValueReaderOptions): CheckedReader {
 
 export function isValueOf(version: StoredVersion, bytes: Uint8Array): boolean {
   return hash("sha256", bytes, "binary") === version.valueHash;
+}
+
+export function diskBytesOf({ bytes, foundBytes }: OpenValueFile): number {
+  return Math.max(bytes, foundBytes);
 }
 
 /** Only this folder creates files of values. */

@@ -18,7 +18,7 @@ export type ValueRepairOptions = {
   readonly log: Pick<Log, "warn" | "error">;
   readonly count: Count;
   readonly fetchValues: FetchValues;
-  /** The values that could not be repaired are kept here, until they are. */
+  /** The values that could not be fetched or written back are kept here, until they are. */
   readonly unavailable: Set<StoredVersion>;
 };
 
@@ -28,6 +28,7 @@ const requestBytesMax = 524_288;
 const logEveryMs = 10_000;
 
 type Fetched = {
+  readonly version: StoredVersion;
   readonly file: OpenValueFile;
   readonly offset: number;
   readonly bytes: Uint8Array;
@@ -50,13 +51,12 @@ export function createValueRepair(options: ValueRepairOptions): ValueReaderOptio
     await fetchValues(batch, (version, bytes) => {
       if (!isValueOf(version, bytes)) return false;
       missing.delete(version);
-      unavailable.delete(version);
-      fetched.push({ file: openFileOf(version), offset: version.offset, bytes });
+      fetched.push({ version, file: openFileOf(version), offset: version.offset, bytes });
       take(version, bytes);
       return true;
     });
     for (const [file, values] of Map.groupBy(fetched, (each) => each.file)) {
-      await writeBack(file, values);
+      if (!file.isDeleted) await writeBack(file, values);
     }
     return missing;
   }
@@ -69,15 +69,19 @@ export function createValueRepair(options: ValueRepairOptions): ValueReaderOptio
       });
       // The file may have been deleted or replaced since it was opened for reading.
       file.content.close();
+      for (const { version } of values) unavailable.delete(version);
       count("values_repaired_total", undefined, values.length);
     } catch (error) {
       if (!isSystemError(error)) throw error;
+      for (const { version } of values) unavailable.add(version);
       if (isDue("unwritten")) log.error({ file: path, error }, "a fetched value cannot be stored");
     }
   }
 
   return async (damaged, take) => {
-    const found = damaged.filter((version) => !unavailable.has(version));
+    // A late reader's value is fetched too, but its file was deleted on purpose.
+    const isNeeded = (version: StoredVersion) => !openFileOf(version).isDeleted;
+    const found = damaged.filter((version) => isNeeded(version) && !unavailable.has(version));
     count("values_damaged_total", undefined, found.length);
     if (found.length > 0 && isDue("damaged")) {
       log.warn(
@@ -89,10 +93,11 @@ export function createValueRepair(options: ValueRepairOptions): ValueReaderOptio
     for (const batch of batchesOf(damaged, requestBytesMax)) {
       for (const version of await fetchBatch(batch, take)) lost.push(version);
     }
-    for (const version of lost) unavailable.add(version);
-    if (lost.length > 0 && isDue("lost")) {
+    const needed = lost.filter(isNeeded);
+    for (const version of needed) unavailable.add(version);
+    if (needed.length > 0 && isDue("lost")) {
       log.error(
-        describe(lost),
+        describe(needed),
         "no other member has supplied these values: reads of them fail until one does",
       );
     }

@@ -1,7 +1,8 @@
-import { readFileSync, rmSync, truncateSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, truncateSync } from "node:fs";
+import { join } from "node:path";
 import { expect, test } from "vitest";
 import { flipBit } from "../sample.ts";
-import { makeValue, openMember, putOf, restart } from "./member.ts";
+import { makeValue, openMember, putOf, restart, run } from "./member.ts";
 
 type Place = { readonly path: string; readonly offset: number };
 
@@ -68,4 +69,40 @@ test("a write that needs a lost value changes nothing, and a plain put replaces 
   expect(await member.read("a")).toBe(makeValue("a"));
   await member.put("b", "new");
   expect(await member.read("b")).toBe("new");
+});
+
+test("a fetched value that the disk refuses is served, and is still noted for repair", async () => {
+  const { member, other, place } = await startDamaged(({ path }) => {
+    rmSync(path);
+    mkdirSync(path);
+  });
+  member.others.push(other.answer);
+  expect(await member.read("b")).toBe(makeValue("b"));
+  expect(member.files.usage().unavailableValues).toBe(1);
+  expect(member.lines).toMatchObject([{ level: "warn" }, { fields: { file: place.path } }]);
+});
+
+test("an index that cannot be read stops the start, and nothing is set aside", async () => {
+  const member = await openMember();
+  await member.snapshot();
+  await member.journal.close();
+  const path = join(member.directory, member.list(".index")[0] ?? "");
+  renameSync(path, `${path}.away`);
+  mkdirSync(path);
+  await expect(openMember({ directory: member.directory })).rejects.toThrow("cannot use");
+  expect(member.list(".damaged")).toEqual([]);
+});
+
+test("a start from a snapshot with all values first deletes the files of the last start", async () => {
+  const first = await openMember({ version: 2 });
+  await first.put("a", makeValue("a"));
+  const manifest = await first.capture();
+  if (manifest === null) throw new Error("expected a snapshot");
+  const snapshot = { ...manifest, state: await run(first.machine.capture()) };
+  await first.journal.write([{ kind: "snapshot", snapshot, keepAfter: snapshot.at.index }]);
+  await first.journal.close();
+  const { path } = first.placeOf("a");
+  const member = await openMember({ directory: first.directory });
+  await expect.poll(() => existsSync(path)).toBe(false);
+  expect(await member.read("a")).toBe(makeValue("a"));
 });

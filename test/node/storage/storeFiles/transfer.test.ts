@@ -35,7 +35,7 @@ async function expectSameStore(follower: TestMember, leader: TestMember, snapsho
   expect(Buffer.compare(own, leaders)).toBe(0);
 }
 
-test("an interrupted transfer goes on after a restart, without the pieces that have arrived", async () => {
+test("an interrupted transfer goes on after a restart with its last piece, which may be torn", async () => {
   const { leader, snapshot } = await startLeader();
   const first = await openMember();
   expect(await fetch(first, leader, snapshot, 2)).toBeNull();
@@ -43,7 +43,7 @@ test("an interrupted transfer goes on after a restart, without the pieces that h
   const follower = await openMember({ directory: first.directory });
   const bytes = await fetch(follower, leader, snapshot);
   expect(bytes).toBeGreaterThan(mebibyte);
-  expect(bytes).toBeLessThanOrEqual(7 * 500_016 - 2 * mebibyte + leader.measure(".index"));
+  expect(bytes).toBeLessThanOrEqual(7 * 500_016 - mebibyte + leader.measure(".index"));
   await expectSameStore(follower, leader, snapshot);
 });
 
