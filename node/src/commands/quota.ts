@@ -23,6 +23,8 @@ export type Usage = { readonly all: number; readonly held: number; readonly quot
 const historyRevisions = 100_000;
 /** Older revisions are compacted after this many new ones. */
 const compactEvery = 10_000;
+/** Less history in files is not worth compacting when the disks are full. No put can replace this much. */
+const reclaimedBytesMin = entryBytesMax;
 const unlimited = Number.POSITIVE_INFINITY;
 
 /** Until snapshots are manifests, each has all values, and so they count as memory. */
@@ -54,7 +56,7 @@ function isExceeded({ held, quotaBytes }: Usage): boolean {
  */
 function needsNextRevision(store: Store): boolean {
   const { historyFileBytes, revision } = store.data;
-  return historyFileBytes > entryBytesMax && store.compacted === revision && isTidy(store);
+  return historyFileBytes > reclaimedBytesMin && store.compacted === revision && isTidy(store);
 }
 
 /**
@@ -68,7 +70,7 @@ export function findCompaction(store: Store, quota: Quota, compacted: number): n
   const isWorthIt =
     isCrowded(measureMemory(store, quota)) ||
     isCrowded(measureDisk(store, quota)) ||
-    (historyFileBytes > entryBytesMax && quota.areDisksFull?.() === true);
+    (historyFileBytes > reclaimedBytesMin && quota.areDisksFull?.() === true);
   return isWorthIt && isTidy(store) ? revision - Math.floor(kept / 2) : compacted;
 }
 

@@ -22,6 +22,7 @@ export async function outlastBadDisk(clients: Clients): Promise<void> {
     }),
   );
   note(() => `fault: the disk of ${letterAt(leader.site)} is ${name}`);
+  clients.cluster.calmSinceMs = Number.POSITIVE_INFINITY;
   const repaired = fault();
   const others = machines.filter((machine) => machine !== leader);
   let servedMs = nowMs();

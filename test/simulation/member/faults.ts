@@ -1,9 +1,11 @@
 /** The faults of a run. Each begins at once, and resolves when it is repaired. Several may overlap. */
+import { newestVersion } from "../../../node/src/commands/clusterVersion.ts";
 import { letterAt, memberAt } from "../names.ts";
 import type { Clients } from "./clients/client.ts";
 import { pollRestarted } from "./clients/workloads.ts";
-import type { Machine } from "./cluster/cluster.ts";
-import { note, nowMs, random, sleep } from "./system/scheduler.ts";
+import type { Cluster, Machine } from "./cluster/cluster.ts";
+import { damageValues, deleteStoreFiles, flipIndexBit, flipJournalBit } from "./damage.ts";
+import { note, nowMs, outside, post, random, sleep } from "./system/scheduler.ts";
 
 type Fault = (clients: Clients, machine: Machine) => Promise<void>;
 
@@ -25,6 +27,45 @@ const faults: Readonly<Record<string, Fault>> = {
     const damaged = machines.filter((machine) => machine !== lagging && random().chance(0.7));
     network.isolated.delete(memberAt(lagging.site));
     await restart(clients, machines, { isPowerFailure: true, damaged });
+  },
+  "damaged values at rest": (clients, machine) =>
+    restart(clients, [machine], { isPowerFailure: true, damaged: [machine], damage: damageValues }),
+  async "damaged values and a power failure of all"(clients) {
+    const { machines } = clients.cluster;
+    const damaged = machines.filter(() => random().chance(0.7));
+    await restart(clients, machines, { isPowerFailure: true, damaged, damage: damageValues });
+  },
+  async "damaged index while a member lags"(clients, machine) {
+    flipIndexBit(machine);
+    await lag(clients, random().pick(clients.cluster.machines));
+  },
+  async "deleted files"(clients, machine) {
+    await restart(clients, [machine], {
+      isPowerFailure: true,
+      damaged: [machine],
+      damage: deleteStoreFiles,
+    });
+    await interruptFetch(clients, machine);
+  },
+  async "interrupted fetch"(clients, machine) {
+    await lag(clients, machine);
+    await interruptFetch(clients, machine);
+  },
+  async "power failure during a write of values or of the index"(clients, machine) {
+    await waitForWrite(machine, random().pick([".values", ".index"]));
+    await restart(clients, [machine], { isPowerFailure: true });
+  },
+  async "slow reads"(_clients, { disk }) {
+    const addedMs = random().pick([10, 50, 300]);
+    disk.readMs += addedMs;
+    await sleep(drawDurationMs());
+    disk.readMs -= addedMs;
+  },
+  async "failing reads"(_clients, machine) {
+    machine.mayLackValues = true;
+    machine.disk.readFailureShare = random().pick([0.1, 1]);
+    await sleep(drawDurationMs());
+    machine.disk.readFailureShare = 0;
   },
   async pause(_clients, { running }) {
     if (running === null) return;
@@ -60,20 +101,107 @@ const faults: Readonly<Record<string, Fault>> = {
   },
 };
 
+/** These reach their rare cases only if they are tried more often than the others. */
+const favoured = [
+  "interrupted fetch",
+  "interrupted fetch",
+  "deleted files",
+  "failing reads",
+  "slow reads",
+];
+
+/** Keeps a member away until it probably needs a snapshot. */
+async function lag({ cluster }: Clients, { site }: Machine): Promise<void> {
+  cluster.network.isolated.add(memberAt(site));
+  await sleep(random().integer(3_000, 4_000));
+  cluster.network.isolated.delete(memberAt(site));
+}
+
+/** Waits until the member fetches files, and then causes a fault there or at the leader. */
+async function interruptFetch(clients: Clients, machine: Machine): Promise<void> {
+  for (const endMs = nowMs() + 3_000; machine.fetchingBoot === null; await sleep(2)) {
+    if (nowMs() > endMs) return;
+  }
+  if (random().chance(0.5)) await waitForWrite(machine, ".values", 20);
+  const [name, target] = random().pick([
+    ["kill", machine],
+    ["power failure", machine],
+    ["power failure", machine],
+    ["full disk", machine],
+    ["failing disk", machine],
+    ["kill", findLeader(clients) ?? machine],
+  ] as const);
+  note(() => `fault: ${name} at ${letterAt(target.site)}, during a fetch`);
+  await faults[name]?.(clients, target);
+}
+
+/** Resolves in the middle of the next write to a file with this ending, or after `msMax`. */
+function waitForWrite({ disk }: Machine, ending: string, msMax = 2_000): Promise<void> {
+  return new Promise<void>((resolve) => {
+    disk.onWrite = (path) => {
+      if (path.endsWith(ending)) post(outside, disk.writeMs / 4, resolve);
+    };
+    post(outside, msMax, resolve);
+  }).then(() => {
+    disk.onWrite = null;
+  });
+}
+
+function findLeader({ cluster: { machines, chain } }: Clients): Machine | undefined {
+  return machines.find(({ site }) => memberAt(site) === chain.ledger.leader);
+}
+
+/** Restarts the members one by one with the newest release. */
+export async function upgrade(clients: Clients, withinMs: number): Promise<void> {
+  await sleep(random().integer(withinMs >> 2, withinMs - 2_000));
+  for (const machine of clients.cluster.machines) {
+    note(() => `${letterAt(machine.site)} is updated`);
+    machine.clusterVersionMax = newestVersion;
+    await disturb(clients, restart(clients, [machine], { isPowerFailure: false }));
+  }
+}
+
+/** The number of faults in each cluster that are not repaired yet. */
+const underWay = new WeakMap<Cluster, number>();
+
+async function disturb({ cluster }: Clients, repaired: Promise<void>): Promise<void> {
+  underWay.set(cluster, (underWay.get(cluster) ?? 0) + 1);
+  cluster.calmSinceMs = Number.POSITIVE_INFINITY;
+  await repaired;
+  underWay.set(cluster, (underWay.get(cluster) ?? 0) - 1);
+  if (underWay.get(cluster) === 0) cluster.calmSinceMs = nowMs();
+}
+
+/** A member finds damage that nobody reads when it starts. */
+export async function restartIfDamageIsUnseen(clients: Clients): Promise<void> {
+  const machines = clients.cluster.machines.filter(({ hasUnseenDamage }) => hasUnseenDamage);
+  if (machines.length > 0)
+    await disturb(clients, restart(clients, machines, { isPowerFailure: false }));
+}
+
 /** Causes faults for `durationMs`, half of them at the leader. Resolves when all are repaired. */
 export async function causeFaults(clients: Clients, durationMs: number): Promise<void> {
-  const { machines, chain } = clients.cluster;
+  const { machines } = clients.cluster;
   // A run with a few kinds repeats them more often, and gets deeper than one with all.
   const kinds = Array.from({ length: random().integer(2, 6) }, () =>
     random().pick(Object.entries(faults)),
   );
+  if (random().chance(0.5)) {
+    const name = random().pick(favoured);
+    kinds.push(...Object.entries(faults).filter(([each]) => each === name));
+  }
+  const damagesValues = random().chance(0.3);
   const repairs: Promise<void>[] = [];
   for (const endMs = nowMs() + durationMs; nowMs() < endMs; ) {
     const [name, fault] = random().pick(kinds);
-    const leader = machines.find(({ site }) => memberAt(site) === chain.ledger.leader);
-    const machine = (random().chance(0.5) && leader) || random().pick(machines);
+    const machine = (random().chance(0.5) && findLeader(clients)) || random().pick(machines);
     note(() => `fault: ${name} at ${letterAt(machine.site)}`);
-    repairs.push(fault(clients, machine));
+    repairs.push(disturb(clients, fault(clients, machine)));
+    if (damagesValues) {
+      post(outside, random().integer(0, 1_000), () => {
+        if (nowMs() < endMs) damageValues(random().pick(machines));
+      });
+    }
     await sleep(random().chance(0.25) ? random().integer(0, 300) : random().integer(1_000, 4_500));
   }
   await Promise.all(repairs);
@@ -83,33 +211,25 @@ function drawDurationMs(): number {
   return random().integer(100, 4_000);
 }
 
+type RestartOptions = {
+  readonly isPowerFailure: boolean;
+  readonly damaged?: readonly Machine[];
+  readonly damage?: (machine: Machine) => void;
+};
+
 async function restart(
   clients: Clients,
   machines: readonly Machine[],
-  { isPowerFailure, damaged = [] }: { isPowerFailure: boolean; damaged?: readonly Machine[] },
+  { isPowerFailure, damaged = [], damage = flipJournalBit }: RestartOptions,
 ): Promise<void> {
   for (const machine of machines) clients.cluster.kill(machine, { isPowerFailure });
-  for (const machine of damaged) flipBit(machine);
+  for (const machine of damaged) damage(machine);
   const starts = machines.map(async (machine) => {
     await sleep(random().integer(10, 1_500));
     clients.cluster.start(machine);
     void pollRestarted(clients, machine);
   });
   await Promise.all(starts);
-}
-
-/** Spares the last write of each file: damage there cannot always be told from a write that was cut short. */
-function flipBit(machine: Machine): void {
-  const files = [...machine.disk.files].filter(
-    ([path, { size, lastWriteAt }]) =>
-      !path.includes(".damaged") && Math.min(size, lastWriteAt) > 0,
-  );
-  if (files.length === 0) return;
-  const [path, { bytes, size, lastWriteAt }] = random().pick(files);
-  const at = random().integer(0, Math.min(size, lastWriteAt) - 1);
-  bytes.writeUInt8(bytes.readUInt8(at) ^ (1 << random().integer(0, 7)), at);
-  machine.isDamaged = true;
-  note(() => `a bit flips in byte ${at} of ${path} at ${letterAt(machine.site)}`);
 }
 
 export async function slowDisk(

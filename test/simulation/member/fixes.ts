@@ -84,4 +84,15 @@ export const fixes: readonly Fix[] = [
       },
     ],
   },
+  {
+    name: "a value from the disk is checked against its hash",
+    protects: "a read gets etcd's response",
+    edits: [
+      {
+        file: "storage/storeFiles/valueReader.ts",
+        find: 'hash("sha256", bytes, "binary") === version.valueHash',
+        replace: "bytes.length === fileBytesOf(version)",
+      },
+    ],
+  },
 ];

@@ -1,6 +1,7 @@
 import { readFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
 import { readWholeNumber } from "../../support/seed.ts";
+import { commonEvents } from "./coverage.ts";
 import { fixes } from "./fixes.ts";
 import { describeFailure, describeRuns, type Run, runSeeds } from "./runs.ts";
 
@@ -14,6 +15,8 @@ test(`whole members answer like etcd through ${count} seeds of faults`, async ()
   expect(runs.filter(hasFailed).map(describeFailure)).toEqual([]);
   expect(runs).toHaveLength(count);
   console.log(describeRuns(runs));
+  if (count < 100) return;
+  expect(runs.flatMap(({ covered }) => covered)).toEqual(expect.arrayContaining([...commonEvents]));
 });
 
 test("a seed gives the same run, whichever seeds its process has run before", async () => {

@@ -3,6 +3,7 @@ import { fork } from "node:child_process";
 import { availableParallelism } from "node:os";
 import { compileCacheEnvironment } from "../../../scripts/lib/compileCache.ts";
 import { searchFlags } from "../workers/apart.ts";
+import { type CoveredEvent, events } from "./coverage.ts";
 
 export type Run = {
   readonly seed: number;
@@ -13,6 +14,7 @@ export type Run = {
   readonly simulatedMs: number;
   /** So many disks were damaged that the cluster rightly refuses to start again by itself. */
   readonly waitsForOperator: boolean;
+  readonly covered: readonly CoveredEvent[];
   /** Empty unless it was asked for. */
   readonly trace: readonly string[];
 };
@@ -79,7 +81,8 @@ export function describeRuns(runs: readonly Run[]): string {
     `${Math.round(sum(({ simulatedMs }) => simulatedMs) / 60_000)} simulated minutes, ` +
     `${sum(({ calls }) => calls)} client calls, ${sum(({ restarts }) => restarts)} restarts, ` +
     `${sum(({ mandates }) => mandates)} mandates; ` +
-    `${sum(({ waitsForOperator }) => Number(waitsForOperator))} ended waiting for an operator`
+    `${sum(({ waitsForOperator }) => Number(waitsForOperator))} ended waiting for an operator\n` +
+    `Runs with: ${events.map((event) => `${event} ${sum(({ covered }) => Number(covered.includes(event)))}`).join(", ")}`
   );
 }
 

@@ -9,30 +9,45 @@ export type Scenario = {
   readonly latencyMs: number;
   /** The time that a healthy disk takes for a synced write. */
   readonly writeMs: number;
+  /** The same for a read of the store's files. */
+  readonly readMs: number;
   readonly segmentBytesMax: number;
   readonly snapshotEvery: number;
   readonly quotaBytes: number;
+  readonly diskQuotaBytes: number;
   readonly callMsMax: number;
   /** The time for which faults happen. */
   readonly faultsMs: number;
   /** In place of random faults, only the leader's disk is bad, and the others must go on without it. */
   readonly hasOneBadDisk: boolean;
+  /** In place of random faults, the clients fill the disks. */
+  readonly hasSmallDisks: boolean;
+  /** The members begin with cluster version 2, and are updated one by one during the faults. */
+  readonly isUpgraded: boolean;
   readonly protocol: Partial<Setup>;
 };
 
 export function drawScenario(random: Random): Scenario {
   const memberCount = random.pick([1, 3, 3, 3, 3, 3, 3, 5]);
+  const hasSmallDisks = random.chance(0.08);
+  const hasOneBadDisk = !hasSmallDisks && memberCount > 1 && random.chance(0.1);
+  const drawQuota = (chance: number, bytes: number) =>
+    !hasSmallDisks && random.chance(chance) ? bytes : Number.POSITIVE_INFINITY;
   return {
     memberCount,
     stepMs: random.pick([0.01, 0.05, 0.15, 0.3]),
     latencyMs: random.pick([0.2, 2, 15]),
     writeMs: random.pick([0.2, 0.6, 4, 20]),
+    readMs: random.pick([0.02, 0.2, 2]),
     segmentBytesMax: random.pick([4_096, 16_384, 65_536]),
-    snapshotEvery: random.pick([30, 100, 1_000]),
-    quotaBytes: random.chance(0.25) ? 150_000 : Number.POSITIVE_INFINITY,
+    snapshotEvery: random.pick([30, 30, 100, 1_000]),
+    quotaBytes: drawQuota(0.25, 150_000),
+    diskQuotaBytes: drawQuota(0.15, 30_000),
     callMsMax: 2_000,
     faultsMs: random.integer(8_000, 16_000),
-    hasOneBadDisk: memberCount > 1 && random.chance(0.1),
+    hasOneBadDisk,
+    hasSmallDisks,
+    isUpgraded: !hasSmallDisks && !hasOneBadDisk && random.chance(0.25),
     protocol: {
       heartbeatMs: 150,
       suspectAfterMs: random.pick([600, 1_000]),

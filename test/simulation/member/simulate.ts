@@ -14,22 +14,24 @@ import {
   contend,
   createPut,
   fillAndEmpty,
+  fillFilesAndEmpty,
   holdLease,
   hotKeys,
   listWhileCompacting,
   type Workload,
 } from "./clients/workloads.ts";
 import { type Machine, startCluster } from "./cluster/cluster.ts";
-import { causeFaults } from "./faults.ts";
+import { takeCovered } from "./coverage.ts";
+import { requireEventually } from "./eventually.ts";
+import { causeFaults, restartIfDamageIsUnseen, upgrade } from "./faults.ts";
+import { findMissingValues, findWaste } from "./oracle/fileChecks.ts";
 import { Oracle } from "./oracle/oracle.ts";
 import { WatchCheck } from "./oracle/watchCheck.ts";
 import { createWitness } from "./oracle/witness.ts";
 import type { Run } from "./runs.ts";
 import { drawScenario } from "./scenario.ts";
+import { fillSmallDisks } from "./smallDisks.ts";
 import { note, nowMs, outside, post, random, runSimulated, sleep } from "./system/scheduler.ts";
-
-/** The time for the cluster to recover once everything is repaired. */
-const recoveryMsMax = 60_000;
 
 export async function simulate(seed: number, keepsTrace: boolean): Promise<Run> {
   // Refused calls create many errors, and their stacks take time.
@@ -46,20 +48,23 @@ export async function simulate(seed: number, keepsTrace: boolean): Promise<Run> 
       totals.simulatedMs = nowMs();
       totals.waitsForOperator = waitsForOperator;
     });
-    return { seed, ...totals, violation: null, trace };
+    return { seed, ...totals, violation: null, covered: takeCovered(), trace };
   } catch (error) {
     const { invariant, message } =
       error instanceof Violation
         ? error
         : new Violation("nothing throws", error instanceof Error ? `${error.stack}` : `${error}`);
-    return { seed, ...totals, violation: { invariant, message }, trace };
+    return { seed, ...totals, violation: { invariant, message }, covered: takeCovered(), trace };
   }
 }
 
 async function play(): Promise<{ clients: Clients; waitsForOperator: boolean }> {
   const scenario = drawScenario(random());
   note(() => JSON.stringify(scenario));
-  const oracle = new Oracle(scenario.quotaBytes);
+  const oracle: Oracle = new Oracle({
+    ...scenario,
+    listDisks: () => cluster.machines.map(({ disk }) => disk),
+  });
   const cluster = startCluster(
     scenario,
     createWitness((committed) => oracle.commit(committed)),
@@ -69,14 +74,18 @@ async function play(): Promise<{ clients: Clients; waitsForOperator: boolean }> 
 
   const workloads = [contend, contend, listWhileCompacting, holdLease, holdLease];
   if (scenario.quotaBytes < Number.POSITIVE_INFINITY) workloads.push(fillAndEmpty);
+  if (scenario.diskQuotaBytes < Number.POSITIVE_INFINITY) workloads.push(fillFilesAndEmpty);
   const working = workloads.map((workload) => repeat(clients, workload));
   const watches = [allKeys, hotKeys].map((keys) => new WatchCheck(oracle, keys));
   for (const watch of watches) void keepWatching(clients, watch);
   await sleep(random().integer(500, 3_000));
+  const upgraded = scenario.isUpgraded ? upgrade(clients, scenario.faultsMs) : null;
   if (scenario.hasOneBadDisk) await outlastBadDisk(clients);
+  else if (scenario.hasSmallDisks) await fillSmallDisks(clients);
   else await causeFaults(clients, scenario.faultsMs);
+  await upgraded;
   clients.isOver = true;
-  await Promise.all(working);
+  await Promise.all([...working, restartIfDamageIsUnseen(clients)]);
 
   note(() => "everything is repaired");
   let waitsForOperator = false;
@@ -103,6 +112,13 @@ async function checkRecovered(clients: Clients, watches: readonly WatchCheck[]):
     const short = [...oracle.model.leases].find(([, ttl]) => ttl <= 3);
     return short === undefined ? null : `lease ${short[0]} is still there`;
   });
+  let isAnyLost = false;
+  await requireEventually("every member gets its values back", async () => {
+    const missing = await findMissingValues(cluster);
+    isAnyLost = missing.isAnyLost;
+    return missing.problem;
+  });
+  if (isAnyLost) await forgetAllValues(clients);
   for (const machine of cluster.machines) {
     await requireEventually("every member serves", async () => {
       const read = await call(clients, { kind: "range", ...allKeys }, machine);
@@ -119,6 +135,18 @@ async function checkRecovered(clients: Clients, watches: readonly WatchCheck[]):
   await requireEventually("every watch catches up", async () => {
     const behind = watches.find((watch) => !watch.isComplete());
     return behind === undefined ? null : `${behind.keys.key} is at revision ${behind.seen}`;
+  });
+  await requireEventually("the files stay small", async () => findWaste(cluster));
+}
+
+/** Values that no member has can still be deleted and compacted. */
+async function forgetAllValues(clients: Clients): Promise<void> {
+  await requireEventually("lost values can be deleted", async () => {
+    const outcomes = [await call(clients, { kind: "delete", ...allKeys, isBlind: true })];
+    // The history keeps what the newest revision has replaced.
+    outcomes.push(await call(clients, { ...createPut(clients, "hot/0"), isBlind: true }));
+    outcomes.push(await call(clients, { kind: "compact", revision: clients.revision }));
+    return outcomes.every(isResult) ? null : JSON.stringify(outcomes);
   });
 }
 
@@ -150,13 +178,4 @@ function checkHealth(machine: Machine): Promise<string | null> {
     });
     post(outside, 1_000, connection.close);
   });
-}
-
-/** @param findProblem returns null once there is none */
-async function requireEventually(invariant: string, findProblem: () => Promise<string | null>) {
-  for (const endMs = nowMs() + recoveryMsMax; ; await sleep(200)) {
-    const problem = await findProblem();
-    if (problem === null) return;
-    if (nowMs() > endMs) throw new Violation(invariant, problem);
-  }
 }

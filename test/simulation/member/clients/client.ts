@@ -2,6 +2,7 @@
 import type { Call } from "../../../../node/src/http/etcd/context.ts";
 import type { Cluster, Machine } from "../cluster/cluster.ts";
 import type { Outcome, Request, Result } from "../model/api.ts";
+import { checkUnavailable } from "../oracle/fileChecks.ts";
 import type { Oracle } from "../oracle/oracle.ts";
 import { outside, post, random } from "../system/scheduler.ts";
 import { handle } from "./handlers.ts";
@@ -69,6 +70,7 @@ export function call(clients: Clients, request: Request, machine = pickMachine(c
     let outcome: Outcome = { unknown: "no response" };
     const connection = connect(machine, String(begun.number), () => {
       oracle.end(begun, outcome);
+      checkIfUnavailable(clients, outcome, begun.begunMs);
       if (isResult(outcome)) clients.revision = Math.max(clients.revision, outcome.revision);
       resolve(outcome);
     });
@@ -81,6 +83,11 @@ export function call(clients: Clients, request: Request, machine = pickMachine(c
     });
     post(outside, deadlineMs, connection.close);
   });
+}
+
+export function checkIfUnavailable({ cluster }: Clients, outcome: Outcome, begunMs: number): void {
+  const found = "declined" in outcome && /value written at revision (\d+)/.exec(outcome.declined);
+  if (found) checkUnavailable(cluster, Number(found[1]), begunMs);
 }
 
 export function isResult(outcome: Outcome): outcome is Result {

@@ -6,6 +6,7 @@ import { type Call, failureOf } from "../../../../node/src/http/etcd/context.ts"
 import { begin, streams } from "../../../../node/src/http/etcd/streams.ts";
 import { bytesOf } from "../../../../node/src/store/bytes.ts";
 import {
+  type Compare,
   type Found,
   type Keys,
   type KeyValue,
@@ -52,9 +53,7 @@ async function dispatch(call: Call, request: Request): Promise<Outcome> {
   }
   if (request.kind === "txn") {
     const { response, revision } = await run<schema.TxnResponse>("KV/Txn", {
-      compare: request.compare.map(({ key, mod_revision }) =>
-        create(schema.compare, { key: bytesOf(key), target: "MOD", mod_revision }),
-      ),
+      compare: request.compare.map(encodeCompare),
       success: request.success.map(encodeOperation),
       failure: request.failure.map(encodeOperation),
     });
@@ -147,22 +146,31 @@ function encodeKeys({ key, range_end = "" }: Keys) {
   return { key: bytesOf(key), range_end: bytesOf(range_end) };
 }
 
+function encodeCompare(compare: Compare): schema.Compare {
+  const key = bytesOf(compare.key);
+  return "value" in compare
+    ? create(schema.compare, { key, target: "VALUE", value: bytesOf(compare.value) })
+    : create(schema.compare, { key, target: "MOD", mod_revision: compare.mod_revision });
+}
+
 function encodeOperation(operation: Operation): schema.RequestOp {
   const keys = encodeKeys(operation);
   if (operation.kind === "range") {
-    const sort_target = operation.isOldestFirst ? "MOD" : "KEY";
+    const { sort_target = "KEY" } = operation;
     const request_range = create(schema.rangeRequest, { ...operation, ...keys, sort_target });
     return create(schema.requestOp, { request_range });
   }
+  const prev_kv = operation.isBlind !== true;
   if (operation.kind === "delete") {
-    const request_delete_range = create(schema.deleteRangeRequest, { ...keys, prev_kv: true });
+    const request_delete_range = create(schema.deleteRangeRequest, { ...keys, prev_kv });
     return create(schema.requestOp, { request_delete_range });
   }
   const request_put = create(schema.putRequest, {
     key: keys.key,
     value: bytesOf(operation.value),
     lease: BigInt(operation.lease ?? 0),
-    prev_kv: true,
+    ignore_value: operation.ignore_value === true,
+    prev_kv,
   });
   return create(schema.requestOp, { request_put });
 }

@@ -1,7 +1,7 @@
 /** A client that watches keys, sometimes reads slowly, asks for progress, and resumes at other members. */
 import type { WatchCheck, WatchResponse } from "../oracle/watchCheck.ts";
-import { note, outside, post, random } from "../system/scheduler.ts";
-import { type Clients, connect, pickMachine } from "./client.ts";
+import { note, nowMs, outside, post, random } from "../system/scheduler.ts";
+import { type Clients, checkIfUnavailable, connect, pickMachine } from "./client.ts";
 import { describeError, type OpenWatch, openWatch } from "./handlers.ts";
 
 /** Watches at one member for a while. Resolves when the watch has ended. */
@@ -9,6 +9,7 @@ export function watchForAWhile(clients: Clients, check: WatchCheck): Promise<voi
   const machine = pickMachine(clients);
   const checkResponse = check.open(machine.site);
   const startRevision = check.seen === null ? 0 : check.seen + 1;
+  const begunMs = nowMs();
   const isSlow = !clients.isOver && random().chance(0.3);
   note(() => `the watch of ${check.keys.key} opens at site ${machine.site} from ${startRevision}`);
   return new Promise((resolve) => {
@@ -30,8 +31,11 @@ export function watchForAWhile(clients: Clients, check: WatchCheck): Promise<voi
           return !isSlow;
         },
         end(error: unknown): void {
-          describeError(error);
-          connection.reply(connection.close);
+          const outcome = describeError(error);
+          connection.reply(() => {
+            checkIfUnavailable(clients, outcome, begunMs);
+            connection.close();
+          });
         },
       };
       watch = openWatch(call, { keys: check.keys, startRevision }, client);

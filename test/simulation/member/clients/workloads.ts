@@ -17,14 +17,20 @@ export async function contend(clients: Clients): Promise<void> {
   const put = createPut(clients, key);
   const read: Range = { kind: "range", key };
   const seen = await call(clients, { ...read, serializable: random().chance(0.5) });
-  const mod_revision = (isResult(seen) && seen.found?.[0]?.kvs[0]?.mod_revision) || 0;
-  const compare = [{ key, mod_revision }];
+  const { mod_revision = 0, value = "" } = (isResult(seen) && seen.found?.[0]?.kvs[0]) || {};
+  const compare = [random().chance(0.5) ? { key, mod_revision } : { key, value }];
   const all: Range = { kind: "range", ...hotKeys };
   await call(
     clients,
     random().pick<Request>([
       put,
-      put,
+      { ...put, isBlind: true },
+      {
+        kind: "put",
+        key: nameListed(random().integer(0, listedCount - 1)),
+        value: "",
+        ignore_value: true,
+      },
       { ...put, lease: random().integer(1, leaseCount) },
       { kind: "delete", key },
       { kind: "txn", compare, success: [put, all], failure: [read] },
@@ -39,10 +45,12 @@ async function rewrite(clients: Clients): Promise<void> {
   const first = random().integer(0, listedCount - 10);
   const last = Math.min(listedCount - 1, first + random().integer(5, 60));
   const operations: Operation[] = [];
+  const isBlind = random().chance(0.5);
   if (random().chance(0.2)) {
     operations.push({ kind: "delete", key: nameListed(first), range_end: nameListed(last) });
   } else {
-    for (let at = first; at <= last; at += 1) operations.push(createPut(clients, nameListed(at)));
+    for (let at = first; at <= last; at += 1)
+      operations.push({ ...createPut(clients, nameListed(at)), isBlind });
   }
   if (random().chance(0.3)) operations.push(drawList(clients.revision));
   await call(clients, { kind: "txn", compare: [], success: operations, failure: [] });
@@ -89,11 +97,20 @@ export async function holdLease(clients: Clients): Promise<void> {
 }
 
 /** Fills the store with keys without values until it refuses them, and deletes them all in one call. */
-export async function fillAndEmpty(clients: Clients): Promise<void> {
+export function fillAndEmpty(clients: Clients): Promise<void> {
+  return fill(clients, "", 100);
+}
+
+/** The same with few keys and large values. */
+export function fillFilesAndEmpty(clients: Clients): Promise<void> {
+  return fill(clients, "x".repeat(1_000), 12);
+}
+
+async function fill(clients: Clients, value: string, firstCount: number): Promise<void> {
   let next = 0;
-  for (let perCall = 100; perCall > 0 && !clients.isOver; ) {
+  for (let perCall = firstCount; perCall > 0 && !clients.isOver; ) {
     const success = Array.from({ length: perCall }, (_, at): Put => {
-      return { kind: "put", key: `set/${next + at}`, value: "" };
+      return { kind: "put", key: `set/${value.length}/${next + at}`, value };
     });
     const outcome = await call(clients, { kind: "txn", compare: [], success, failure: [] });
     if (isResult(outcome)) next += perCall;
@@ -114,19 +131,20 @@ export async function pollRestarted(clients: Clients, machine: Machine): Promise
   }
 }
 
-/** No other put has the same key and value. */
+/** No other put has the same key and value. Most values are long enough to go into files. */
 export function createPut({ oracle }: Clients, key: string): Put {
-  const padding = "x".repeat(random().chance(0.05) ? 700 : 0);
+  const padding = "x".repeat(random().chance(0.05) ? 700 : random().pick([0, 4, 20]));
   return { kind: "put", key, value: `${oracle.callCount()}${padding}` };
 }
 
 function drawList(revision: number): Range {
-  const options = random().pick([
+  const options = random().pick<Partial<Range>>([
     {},
     {},
     { limit: 20 },
     { count_only: true },
-    { isOldestFirst: true },
+    { sort_target: "MOD" },
+    { sort_target: "VALUE", limit: 20 },
   ]);
   return { kind: "range", ...listedKeys, revision, ...options };
 }

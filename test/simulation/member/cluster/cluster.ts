@@ -1,4 +1,5 @@
 /** The machines of a simulated cluster: each has a disk, and runs one process at a time. */
+import { newestVersion } from "../../../../node/src/commands/clusterVersion.ts";
 import { type Boot, bootKey } from "../../../../node/src/consensus/state/ids.ts";
 import type { Member } from "../../../../node/src/runtime/member.ts";
 import { exitReplaced } from "../../../../node/src/runtime/perform.ts";
@@ -18,6 +19,7 @@ import {
   random,
 } from "../system/scheduler.ts";
 import { createChain, type SimulatedChain } from "./chain.ts";
+import { createFileObserver } from "./fileObserver.ts";
 import { createNetwork, type Network } from "./network.ts";
 import { type Node, startNode } from "./node.ts";
 
@@ -28,14 +30,24 @@ export type Machine = {
   /** The number of processes that it has started. */
   boots: number;
   running: Running | null;
-  /** A bit of its disk was flipped, and its member has not been healthy since. */
+  /** Its journal or index was damaged, and its member has not been healthy since. */
   isDamaged: boolean;
+  /** Its values were damaged or could not be read, or it has fetched files while another member's were. */
+  mayLackValues: boolean;
+  /** Files were damaged under the running process, which need not notice before it reads them. */
+  hasUnseenDamage: boolean;
+  /** The boot that got the first piece of a snapshot's files; null unless they are incomplete. */
+  fetchingBoot: number | null;
+  /** The newest cluster version that its next process supports. */
+  clusterVersionMax: number;
 };
 
 export type Running = {
   readonly process: Process;
   /** Null until the process has run for the first time. */
   node: Node | null;
+  /** Null until it has read its disk. */
+  member: Member | null;
   /** Called when the process ends, to break its clients' connections. */
   readonly onEnd: Set<() => void>;
 };
@@ -44,6 +56,8 @@ export type Cluster = {
   readonly machines: readonly Machine[];
   readonly chain: SimulatedChain;
   readonly network: Network;
+  /** Since when members can reach each other and use their disks; Infinity during a fault. */
+  calmSinceMs: number;
   /** Starts a process, unless one is running. */
   start(machine: Machine): void;
   kill(machine: Machine, options: { readonly isPowerFailure: boolean }): void;
@@ -56,11 +70,15 @@ export function startCluster(scenario: Scenario, onMember: (member: Member) => v
   const machines = Array.from({ length: scenario.memberCount }, (_, site): Machine => {
     return {
       site,
-      disk: new VirtualDisk(scenario.writeMs),
+      disk: new VirtualDisk(scenario),
       wallClock: { errorMs: 0 },
       boots: 0,
       running: null,
       isDamaged: false,
+      mayLackValues: false,
+      hasUnseenDamage: false,
+      fetchingBoot: null,
+      clusterVersionMax: scenario.isUpgraded ? 2 : newestVersion,
     };
   });
   const chain = createChain(machines.map(({ site }) => nameBoot(site, 1)));
@@ -72,13 +90,17 @@ export function startCluster(scenario: Scenario, onMember: (member: Member) => v
     const { site, boots, disk, wallClock } = machine;
     const stepMs = scenario.stepMs * (0.5 + random().float());
     const process = createProcess({ name: `${letterAt(site)}${boots}`, stepMs, disk, wallClock });
-    const running: Running = { process, node: null, onEnd: new Set() };
+    const running: Running = { process, node: null, member: null, onEnd: new Set() };
     machine.running = running;
+    machine.hasUnseenDamage = false;
 
     function onHalt(exitCode: number, why: string): void {
-      if (exitCode !== exitReplaced)
+      // A node ends if it cannot read its index, and the container is started again.
+      const isExcused =
+        why.includes("cannot use /data") && (disk.hasFailedReads || machine.isDamaged);
+      if (exitCode !== exitReplaced && !isExcused)
         fail(new Violation("no member halts", `${process.name}: ${why}`));
-      post(outside, 0, () => {
+      post(outside, isExcused ? 200 : 0, () => {
         if (!isAlive(process)) return;
         kill(machine, { isPowerFailure: false });
         start(machine);
@@ -93,7 +115,12 @@ export function startCluster(scenario: Scenario, onMember: (member: Member) => v
         isFirst: boots === 1,
         chain,
         network,
-        onMember,
+        clusterVersionMax: machine.clusterVersionMax,
+        observer: createFileObserver(machine, machines),
+        onMember(member) {
+          running.member = member;
+          onMember(member);
+        },
         onHalt,
       });
     });
@@ -126,7 +153,7 @@ export function startCluster(scenario: Scenario, onMember: (member: Member) => v
 
   for (const machine of machines) start(machine);
   setInterval(network.sweep, 100);
-  return { machines, chain, network, start, kill, stop };
+  return { machines, chain, network, calmSinceMs: 0, start, kill, stop };
 }
 
 function nameBoot(site: number, boots: number): Boot {

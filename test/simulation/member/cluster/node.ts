@@ -22,6 +22,7 @@ import type { Log } from "../../../../node/src/runtime/ports.ts";
 import { createElectionLog } from "../../../../node/src/runtime/report/electionLog.ts";
 import type { Service } from "../../../../node/src/runtime/service.ts";
 import { sha256Bytes, sha256Chain, sha256Tree } from "../../../../node/src/storage/digest.ts";
+import { StorageError } from "../../../../node/src/storage/faults.ts";
 import { openJournal } from "../../../../node/src/storage/journal.ts";
 import { bytesOf } from "../../../../node/src/store/bytes.ts";
 import type { Scenario } from "../scenario.ts";
@@ -35,6 +36,7 @@ import {
   type SimulatedChain,
   sign,
 } from "./chain.ts";
+import type { FileObserver } from "./fileObserver.ts";
 import type { Network } from "./network.ts";
 
 export type NodeOptions = {
@@ -44,6 +46,8 @@ export type NodeOptions = {
   readonly isFirst: boolean;
   readonly chain: SimulatedChain;
   readonly network: Network;
+  readonly clusterVersionMax: number;
+  readonly observer: FileObserver;
   /** Called before the member gets its first input. */
   readonly onMember: (member: Member) => void;
   readonly onHalt: (exitCode: number, why: string) => void;
@@ -72,12 +76,18 @@ export function startNode(options: NodeOptions): Node {
     count: ignore,
     loopDelayMs: () => null,
   });
-  const joining = join(options, nodeState);
+  const joining = join(options, nodeState).catch((error: unknown) => {
+    if (!(error instanceof StorageError)) throw error;
+    options.onHalt(1, error.message);
+    return null;
+  });
   return {
     service,
     async stop() {
       nodeState.stopping = true;
-      const { member, journal } = await joining;
+      const joined = await joining;
+      if (joined === null) return;
+      const { member, journal } = joined;
       await member.stepDown(2_000);
       await member.stop();
       await journal.close();
@@ -86,16 +96,17 @@ export function startNode(options: NodeOptions): Node {
 }
 
 async function join(options: NodeOptions, nodeState: ReturnType<typeof newNodeState>) {
-  const { scenario, boot, onHalt } = options;
+  const { scenario, boot, observer, onHalt } = options;
   const journal = await openJournal({
     directory: dataDirectory,
     digest: sha256Chain,
     log,
-    count: ignore,
+    count: observer.count,
     observe: ignore,
     durability: "fsync",
     segmentBytesMax: scenario.segmentBytesMax,
   });
+  observer.observe(journal);
   nodeState.identity = { wallet: boot.member, instanceId: boot.member.slice(2) };
   const chain = connectChain(options.chain, boot.member);
   const member = await startMember({
@@ -120,7 +131,7 @@ async function join(options: NodeOptions, nodeState: ReturnType<typeof newNodeSt
       throw new Error("the simulation has no wallets");
     },
     quotaBytes: scenario.quotaBytes,
-    diskQuotaBytes: Number.POSITIVE_INFINITY,
+    diskQuotaBytes: scenario.diskQuotaBytes,
     snapshotEvery: scenario.snapshotEvery,
     callMsMax: scenario.callMsMax,
     waitingMax: 4_096,
@@ -161,12 +172,13 @@ const defaults = readConfig({
   PEER_ENDPOINT: "127.0.0.1:3",
 });
 
-function createSetup({ scenario, boot }: NodeOptions): Setup {
+function createSetup({ scenario, boot, clusterVersionMax }: NodeOptions): Setup {
   if (!defaults.ok) throw new Error(defaults.problems.join("\n"));
   return {
     ...protocolSettings(defaults.config),
     ...scenario.protocol,
     self: boot,
+    clusterVersionMax,
     contractVersion: 2,
     digest: sha256Chain,
     treeHash: sha256Tree,

@@ -26,22 +26,30 @@ export type Range = Keys & {
   readonly limit?: number;
   readonly count_only?: boolean;
   readonly serializable?: boolean;
-  /** Sorts by `mod_revision`, and keys of one revision by name. */
-  readonly isOldestFirst?: boolean;
+  /** Keys that are equal in this are sorted by name. */
+  readonly sort_target?: "MOD" | "VALUE";
 };
 export type Put = {
   readonly kind: "put";
   readonly key: string;
   readonly value: string;
   readonly lease?: number;
+  readonly ignore_value?: boolean;
+  /** Does not ask for `prev_kv`. */
+  readonly isBlind?: boolean;
 };
-export type Delete = Keys & { readonly kind: "delete" };
+export type Delete = Keys & Pick<Put, "isBlind"> & { readonly kind: "delete" };
 export type Operation = Range | Put | Delete;
+
+/** Passes if the key has this. A missing key has the `mod_revision` 0, and no value. */
+export type Compare = { readonly key: string } & (
+  | { readonly mod_revision: number }
+  | { readonly value: string }
+);
 
 export type Txn = {
   readonly kind: "txn";
-  /** Passes if the key has this `mod_revision`, which is 0 for a missing key. */
-  readonly compare: readonly { readonly key: string; readonly mod_revision: number }[];
+  readonly compare: readonly Compare[];
   readonly success: readonly Operation[];
   readonly failure: readonly Operation[];
 };
@@ -71,6 +79,7 @@ export const refusals = {
   compacted: "etcdserver: mvcc: required revision has been compacted",
   future: "etcdserver: mvcc: required revision is a future revision",
   leaseNotFound: "etcdserver: requested lease not found",
+  keyNotFound: "etcdserver: key not found",
   leaseExists: "etcdserver: lease already exists",
   noSpace: "etcdserver: mvcc: database space exceeded",
 } as const;

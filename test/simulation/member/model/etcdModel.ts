@@ -61,9 +61,12 @@ export class EtcdModel {
   /** The operations that a request executes at `revision`. */
   choose(request: Operation | Txn, revision: number): Chosen {
     if (request.kind !== "txn") return { operations: [request], branch: {} };
-    const succeeded = request.compare.every(
-      ({ key, mod_revision }) => (this.#get(key, revision)?.mod_revision ?? 0) === mod_revision,
-    );
+    const succeeded = request.compare.every((compare) => {
+      const kv = this.#get(compare.key, revision);
+      return "value" in compare
+        ? kv?.value === compare.value
+        : (kv?.mod_revision ?? 0) === compare.mod_revision;
+    });
     return { operations: succeeded ? request.success : request.failure, branch: { succeeded } };
   }
 
@@ -71,6 +74,9 @@ export class EtcdModel {
     for (const operation of operations) {
       const lease = operation.kind === "put" ? (operation.lease ?? 0) : 0;
       if (lease !== 0 && !this.leases.has(lease)) return { refused: refusals.leaseNotFound };
+      const needsKey = operation.kind === "put" && operation.ignore_value === true;
+      if (needsKey && this.#get(operation.key, this.revision) === null)
+        return { refused: refusals.keyNotFound };
     }
     for (const operation of operations) {
       const revision = operation.kind === "range" ? (operation.revision ?? 0) : 0;
@@ -116,7 +122,9 @@ export class EtcdModel {
 
   #range(range: Range, newest: number): Found {
     const all = this.list(range, range.revision || newest);
-    if (range.isOldestFirst) all.sort((a, b) => a.mod_revision - b.mod_revision);
+    if (range.sort_target === "MOD") all.sort((a, b) => a.mod_revision - b.mod_revision);
+    if (range.sort_target === "VALUE")
+      all.sort((a, b) => Number(a.value > b.value) - Number(a.value < b.value));
     return { kvs: range.count_only ? [] : all.slice(0, range.limit), count: all.length };
   }
 
@@ -126,7 +134,7 @@ export class EtcdModel {
       const [prev_kv = null] = before;
       const kv = {
         key: operation.key,
-        value: operation.value,
+        value: (operation.ignore_value ? prev_kv?.value : undefined) ?? operation.value,
         create_revision: prev_kv?.create_revision ?? revision,
         mod_revision: revision,
         version: (prev_kv?.version ?? 0) + 1,
@@ -139,6 +147,7 @@ export class EtcdModel {
         this.#record({ type: "DELETE", kv: { key: prev_kv.key, ...empty }, prev_kv });
       }
     }
+    if (operation.isBlind) return { kvs: [], count: operation.kind === "put" ? 0 : before.length };
     return { kvs: before, count: before.length };
   }
 

@@ -9,6 +9,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { letterAt } from "../../names.ts";
 import { Violation } from "../../oracle/violation.ts";
+import { cover } from "../coverage.ts";
 import {
   isReadOnly,
   type Outcome,
@@ -60,9 +61,21 @@ const bytesPerKey = 300;
 /** Room for the cluster's own records, and for ended ones that are not yet forgotten. */
 const otherBytesMax = 30_000;
 
+/** A value in a file has a salt there, and a hash and a place in memory. */
+const saltBytes = 16;
+const placeBytes = 24;
+/** A leader that was paused may act on what it learned about the disks this long ago. */
+const roomAgeMsMax = 10_000;
+
+export type Limits = {
+  readonly quotaBytes: number;
+  readonly diskQuotaBytes: number;
+  readonly listDisks: () => readonly { readonly nearlyFullMs: number }[];
+};
+
 export class Oracle {
   readonly model = new EtcdModel();
-  readonly #quotaBytes: number;
+  readonly #limits: Limits;
   readonly #calls: Call[] = [];
   readonly #open = new Set<Call>();
   /** By site: the newest revision from which its member has answered. */
@@ -70,8 +83,8 @@ export class Oracle {
   /** By lease: its newest grant. */
   readonly #grants = new Map<number, Grant>();
 
-  constructor(quotaBytes: number) {
-    this.#quotaBytes = quotaBytes;
+  constructor(limits: Limits) {
+    this.#limits = limits;
   }
 
   callCount(): number {
@@ -114,7 +127,11 @@ export class Oracle {
     if (call !== undefined && !isRepeatable(call)) this.#execute(call, changesKeys);
     if (expiredLease !== null) this.#expire(expiredLease);
     if (compactsTo > model.compacted) {
-      if (this.#quotaBytes === Number.POSITIVE_INFINITY) {
+      const { quotaBytes, diskQuotaBytes } = this.#limits;
+      if (
+        Math.min(quotaBytes, diskQuotaBytes) === Number.POSITIVE_INFINITY &&
+        !this.#areDisksFull()
+      ) {
         throw new Violation("history stays until it is compacted", `entry ${index} compacts it`);
       }
       model.compacted = Math.min(compactsTo, before);
@@ -170,16 +187,29 @@ export class Oracle {
     return !isRefused && operations.some(({ kind }) => kind === "put");
   }
 
+  /** Whether the members with room were no majority. */
+  #areDisksFull(): boolean {
+    const disks = this.#limits.listDisks();
+    const full = disks.filter(({ nearlyFullMs }) => nowMs() - nearlyFullMs < roomAgeMsMax);
+    return 2 * full.length >= disks.length;
+  }
+
   #requireFull(call: Call): void {
     const { model } = this;
     const held = model.list({ key: "", range_end: "~" }, model.revision);
     const { request } = call;
     const puts = (request.kind === "txn" ? request.success : []).filter((op) => op.kind === "put");
-    let bytes = otherBytesMax;
+    let [bytes, fileBytes] = [otherBytesMax, 0];
     for (const { key, value, lease } of [...held, ...puts]) {
       bytes += (bytesPerKey + key.length + value.length) * (lease ? 2 : 1);
+      if (value === "") continue;
+      bytes += saltBytes + placeBytes;
+      fileBytes += saltBytes + value.length;
     }
-    if (bytes > this.#quotaBytes) return;
+    const isOverDiskQuota = fileBytes > this.#limits.diskQuotaBytes;
+    if (isOverDiskQuota) cover("disk quota reached");
+    if (this.#areDisksFull()) cover("disks nearly full");
+    if (bytes > this.#limits.quotaBytes || isOverDiskQuota || this.#areDisksFull()) return;
     const detail = `${describeCall(call)} wrote nothing, with ${held.length} keys in the store`;
     throw new Violation("only a full store refuses a put", detail);
   }

@@ -5,9 +5,12 @@
  * changes that are not durable, the latest first, separately for the directory's names and for each file. A write that
  * it interrupts reaches some of its sectors.
  */
+import { cover } from "../coverage.ts";
 import { nowMs, random } from "./scheduler.ts";
 
 export type File = {
+  /** The path under which it was created. */
+  readonly path: string;
   /** Replaced or overwritten by each change. Longer than `size`, and zero behind it. */
   bytes: Buffer;
   size: number;
@@ -31,12 +34,25 @@ export class VirtualDisk {
   readonly files = new Map<string, File>();
   /** The time that a synced write takes, on average. */
   writeMs: number;
+  /** The time that a read of the store's files takes, on average. */
+  readMs: number;
+  /** The room for this directory. */
   capacityBytes = Number.POSITIVE_INFINITY;
+  /** The room that other directories take. */
+  foreignBytes = 0;
+  /** When its process last found it nearly full. */
+  nearlyFullMs = Number.NEGATIVE_INFINITY;
+  /** The share of reads of the store's files that fail with EIO. */
+  readFailureShare = 0;
+  hasFailedReads = false;
+  /** Called as a write begins. */
+  onWrite: ((path: string) => void) | null = null;
   /** Each write fails with EIO, and may have reached some of its sectors. */
   isFailing = false;
   readonly #nameChanges: Change[] = [];
 
-  constructor(writeMs: number) {
+  constructor({ writeMs, readMs }: { readonly writeMs: number; readonly readMs: number }) {
+    this.readMs = readMs;
     this.writeMs = writeMs;
   }
 
@@ -50,8 +66,26 @@ export class VirtualDisk {
     return used;
   }
 
+  /** Whether less is free than an eighth of the disk and the index. */
+  isNearlyFull(): boolean {
+    let neededBytes = this.usedBytes() + (this.capacityBytes + this.foreignBytes) / 8;
+    for (const [path, { size }] of this.files) if (path.endsWith(".index")) neededBytes += size;
+    return this.capacityBytes < Number.POSITIVE_INFINITY && neededBytes > this.capacityBytes;
+  }
+
+  /** @returns the time that a read of this file takes @throws EIO */
+  beginRead({ path }: File): number {
+    if (!/\.(values|index)$/.test(path)) return 0;
+    if (this.readFailureShare > 0 && random().chance(this.readFailureShare)) {
+      this.hasFailedReads = true;
+      cover("failed read");
+      throw systemError("EIO", "read");
+    }
+    return this.readMs * (0.5 + random().float());
+  }
+
   create(path: string): File {
-    const file = { bytes: Buffer.alloc(0), size: 0, lastWriteAt: 0, changes: [] };
+    const file = { path, bytes: Buffer.alloc(0), size: 0, lastWriteAt: 0, changes: [] };
     this.link({ [path]: file });
     return file;
   }
@@ -71,6 +105,7 @@ export class VirtualDisk {
 
   /** @returns the number of bytes written, which is less than requested near the end of a full disk */
   write(file: File, given: Uint8Array, position: number): number {
+    this.onWrite?.(file.path);
     const freeBytes = Math.max(0, this.capacityBytes - this.usedBytes());
     const length = Math.min(given.length, Math.max(0, file.size + freeBytes - position));
     if (length === 0 && given.length > 0) throw systemError("ENOSPC", "write");
@@ -143,6 +178,8 @@ function loseLatest(changes: Change[], isPowerFailure: boolean): void {
 }
 
 function writeSomeSectors(file: File, bytes: Buffer, position: number): void {
+  if (file.path.endsWith(".values")) cover("torn values");
+  if (file.path.endsWith(".index")) cover("torn index");
   const end = position + bytes.length;
   for (let from = position; from < end; ) {
     const to = Math.min(end, (Math.floor(from / sectorBytes) + 1) * sectorBytes);

@@ -1,6 +1,7 @@
 /** The part of `node:fs` that the journal uses, on the current process's simulated disk. */
 import { constants } from "node:fs";
 import { basename } from "node:path";
+import { cover } from "../coverage.ts";
 import { type File, systemError, type VirtualDisk } from "./disk.ts";
 import { currentProcess, post, random, spend } from "./scheduler.ts";
 
@@ -76,7 +77,9 @@ export function readSync(
   length = target.length,
   position = 0,
 ): number {
-  const { bytes, size } = requireFile(descriptor);
+  const file = requireFile(descriptor);
+  const { bytes, size } = file;
+  spend(disk().beginRead(file));
   return position >= size
     ? 0
     : bytes.copy(target, offset, position, Math.min(size, position + length));
@@ -167,6 +170,7 @@ export function write(...args: [Descriptor, Uint8Array, number, number, number, 
 
 export function read(...args: [Descriptor, Uint8Array, number, number, number, Callback<number>]) {
   const [descriptor, target, offset, length, position, done] = args;
+  if (descriptor.file?.path.endsWith(".values")) cover("cold read");
   inThreadPool(() => readSync(descriptor, target, offset, length, position), done);
 }
 

@@ -1,7 +1,8 @@
-/** The part of `node:fs/promises` that the journal uses: it creates its directory, and syncs it. */
+/** The part of `node:fs/promises` that the journal uses: it creates and syncs its directory, and asks for room. */
 import { promisify } from "node:util";
 import { systemError } from "./disk.ts";
 import { disk, fsyncSync, inThreadPool, openSync } from "./fs.ts";
+import { nowMs } from "./scheduler.ts";
 
 const run = promisify(inThreadPool<void>);
 
@@ -18,8 +19,12 @@ export async function stat() {
 }
 
 export async function statfs() {
-  const { capacityBytes } = disk();
-  return { bsize: 1, blocks: 0 * capacityBytes, bavail: 0 };
+  await run(() => undefined);
+  const own = disk();
+  const capacityBytes = Math.max(1, Math.min(own.capacityBytes, 2 ** 40));
+  if (own.isNearlyFull()) own.nearlyFullMs = nowMs();
+  const bavail = Math.max(0, capacityBytes - own.usedBytes());
+  return { bsize: 1, blocks: capacityBytes + own.foreignBytes, bavail };
 }
 
 export async function mkdir(path: string): Promise<void> {

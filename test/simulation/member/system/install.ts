@@ -21,6 +21,9 @@ const replacedInStorage: Readonly<Record<string, string>> = {
   "./lock.ts": "lock.ts",
 };
 
+/** Cleaning leaves this much alone. */
+export const wasteBytesMin = 2_048;
+
 /** Smaller portions of long work, by file and constant. With them a hundred keys take as many steps as 30,000. */
 const portions: Readonly<Record<string, Readonly<Record<string, number>>>> = {
   "store/keyspace.ts": { keysAtOnce: 3, changesInGroup: 4 },
@@ -40,10 +43,13 @@ const portions: Readonly<Record<string, Readonly<Record<string, number>>>> = {
     unwrittenBytesMax: 8_192,
   },
   "storage/storeFiles/valueReader.ts": { gapBytesMax: 64, runBytesMax: 512 },
-  "storage/storeFiles/cleaning.ts": { wasteBytesMin: 2_048, batchBytes: 1_024 },
+  "storage/storeFiles/cleaning.ts": { wasteBytesMin, batchBytes: 1_024 },
   "storage/storeFiles/writeIndex.ts": { pieceBytes: 2_048, recordsAtOnce: 8 },
   "storage/storeFiles/readIndex.ts": { recordsAtOnce: 8, changesAtOnce: 40 },
   "storage/storeFiles/fetchFiles.ts": { pieceBytes: 1_024 },
+  "storage/storeFiles/maintenance.ts": { retryMs: 1_000 },
+  "storage/storeFiles/transfer.ts": { keptMs: 2_000, abandonedMs: 4_000 },
+  "commands/quota.ts": { reclaimedBytesMin: 16_384 },
   "store/storedValues.ts": { loadedBytesMax: 1_024 },
   "runtime/state/replicated.ts": { commitMsMax: 1 },
   "commands/stateMachine.ts": { notedAtOnce: 8 },
@@ -85,7 +91,7 @@ function pathInSources(url: string): string | null {
 function withSmallPortions(file: string, source: string): string {
   let changed = source;
   for (const [name, value] of Object.entries(portions[file] ?? {})) {
-    const declaration = new RegExp(`const ${name} = [\\d_]+;`);
+    const declaration = new RegExp(`const ${name} = \\w+;`);
     if (!declaration.test(changed)) throw new Error(`expected the constant ${name} in ${file}`);
     changed = changed.replace(declaration, `const ${name} = ${value};`);
   }

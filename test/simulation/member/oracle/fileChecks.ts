@@ -1,0 +1,122 @@
+/** Compares the members' stores with the files on their disks. */
+import { hash } from "node:crypto";
+import { visitVersions } from "../../../../node/src/store/keyspace.ts";
+import { finish } from "../../../../node/src/store/steps.ts";
+import { fileBytesOf, StoredVersion } from "../../../../node/src/store/storedValues.ts";
+import { letterAt } from "../../names.ts";
+import { Violation } from "../../oracle/violation.ts";
+import type { Cluster, Machine } from "../cluster/cluster.ts";
+import { cover } from "../coverage.ts";
+import { dataDirectory } from "../system/fs.ts";
+import { wasteBytesMin } from "../system/install.ts";
+import { nowMs, outside, post } from "../system/scheduler.ts";
+
+/** After a fault, channels must open again and members catch up, before they can supply values. */
+const settleMs = 3_000;
+
+/** A client was told that a value of this revision is unavailable. @throws Violation if a member could supply it */
+export function checkUnavailable(cluster: Cluster, revision: number, begunMs: number): void {
+  const { machines, calmSinceMs } = cluster;
+  const wrong = (detail: string) =>
+    new Violation(
+      "a value is unavailable only if no member has it",
+      `revision ${revision} ${detail}`,
+    );
+  cover("value unavailable");
+  if (!machines.some(({ mayLackValues }) => mayLackValues)) throw wrong("was never damaged");
+  if (begunMs < calmSinceMs + settleMs) return;
+  const copies = machines.flatMap((machine) =>
+    listStored(machine)
+      .filter(({ modRevision }) => modRevision === revision)
+      .map((version) => ({ key: version.key, isIntact: isOnDisk(machine, version) })),
+  );
+  const byKey = [...Map.groupBy(copies, ({ key }) => key).values()];
+  // The value that was missing may have been compacted since.
+  const isSuspected = copies.some(({ isIntact }) => !isIntact);
+  if (isSuspected && byKey.every((ofKey) => ofKey.some(({ isIntact }) => isIntact))) {
+    throw wrong(
+      `is intact on a disk, ${Math.round(nowMs() - calmSinceMs)} ms after the last fault`,
+    );
+  }
+}
+
+export type MissingValues = {
+  /** A value that one member lacks although another has it, or although its disk got no damage. */
+  readonly problem: string | null;
+  /** Whether all copies of some value were damaged. */
+  readonly isAnyLost: boolean;
+};
+
+export async function findMissingValues({ machines }: Cluster): Promise<MissingValues> {
+  const intact = await Promise.all(machines.map(readIntact));
+  const anywhere = new Set(intact.flatMap(({ read }) => [...read]));
+  let isAnyLost = false;
+  for (const { machine, kept, read } of intact) {
+    for (const { key, modRevision, valueHash, file } of kept) {
+      if (read.has(valueHash)) continue;
+      isAnyLost = true;
+      if (machine.mayLackValues && !anywhere.has(valueHash)) continue;
+      const problem = `${letterAt(machine.site)} lacks ${key} of revision ${modRevision} in ${file.name}`;
+      return { problem, isAnyLost };
+    }
+  }
+  return { problem: null, isAnyLost };
+}
+
+type Intact = {
+  readonly machine: Machine;
+  readonly kept: readonly StoredVersion[];
+  /** The hashes of the values that the member can read without its cache and without the others. */
+  readonly read: ReadonlySet<string>;
+};
+
+function readIntact(machine: Machine): Promise<Intact> {
+  const { running } = machine;
+  const kept = listStored(machine);
+  const read = new Set<string>();
+  return new Promise((resolve) => {
+    const end = () => resolve({ machine, kept, read });
+    post(outside, 5_000, end);
+    post(running?.process ?? outside, 0, async () => {
+      await running?.member?.files.readValues(kept, ({ valueHash }) => read.add(valueHash));
+      post(outside, 0, end);
+    });
+  });
+}
+
+/** @returns a member whose files are too large, or that has files which its store does not use; null if none */
+export function findWaste({ machines }: Cluster): string | null {
+  for (const machine of machines) {
+    const sum = (pattern: RegExp) =>
+      [...machine.disk.files].reduce(
+        (all, [path, { size }]) => all + (pattern.test(path) ? size : 0),
+        0,
+      );
+    const keptBytes = listStored(machine).reduce((all, each) => all + fileBytesOf(each), 0);
+    const [valueBytes, allBytes] = [sum(/\.values$/), sum(/\.(values|index)$/)];
+    const usedBytes = machine.running?.member?.files.usage().bytes ?? 0;
+    const name = letterAt(machine.site);
+    if (valueBytes > 2 * keptBytes + wasteBytesMin) {
+      return `${name} has ${valueBytes} bytes in files, for ${keptBytes} of values`;
+    }
+    if (allBytes > usedBytes)
+      return `${name} has ${allBytes} bytes in files, and uses ${usedBytes}`;
+  }
+  return null;
+}
+
+function listStored({ running }: Machine): StoredVersion[] {
+  const stored: StoredVersion[] = [];
+  running?.member?.replicated.read(({ data }) =>
+    finish(visitVersions(data, (each) => each instanceof StoredVersion && stored.push(each))),
+  );
+  return stored;
+}
+
+function isOnDisk({ disk }: Machine, version: StoredVersion): boolean {
+  const { file, offset, valueHash } = version;
+  const bytes = disk.files.get(`${dataDirectory}/${file.name}`)?.bytes ?? Buffer.alloc(0);
+  return (
+    hash("sha256", bytes.subarray(offset, offset + fileBytesOf(version)), "binary") === valueHash
+  );
+}
