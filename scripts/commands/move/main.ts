@@ -5,7 +5,6 @@
  * complete if the old cluster has not changed during it. The new cluster then gets a record of that, and later runs
  * write nothing: they would bring back keys and rights that its clients have removed since.
  */
-import { createHash } from "node:crypto";
 import { z } from "zod";
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
 import { mention } from "../../lib/terminal.ts";
@@ -127,7 +126,7 @@ async function move(old: Cluster, next: Cluster, options: MoveOptions): Promise<
   for (const { path, body } of missingGrants(wanted.access, present.access)) {
     await next.etcd.ask(path, body);
   }
-  const guarded = await copyKeys(next.etcd, wanted.keys.carried, atTarget);
+  const guarded = await copyKeys(next.etcd, { etcd: old.etcd, keys: wanted.keys }, atTarget);
   for (const [name, source] of missing) await next.put(`/api/v1/events/sources/${name}`, source);
   const losses = lossesOf(atTarget, wanted.keys.carried, guarded);
   const done = { ...found, guarded, losses, isFollowed: true };
@@ -147,8 +146,7 @@ function idOf({ chainId, contract }: Cluster): string {
 
 async function readContent(cluster: Cluster): Promise<Content> {
   const [keys, access] = await Promise.all([readCarried(cluster.etcd), readAccess(cluster)]);
-  const hash = createHash("sha256");
-  for (const { key, value } of keys.carried) hash.update(`${key} ${value}\n`);
+  const hash = keys.hash.copy();
   for (const { path, body } of access.grants) hash.update(JSON.stringify([path, body]));
   return { keys, access, digest: hash.digest("hex") };
 }

@@ -1,4 +1,5 @@
 /** The keys of services in a move. test/cluster/move.test.ts has the whole command. */
+import { hash } from "node:crypto";
 import { expect, test } from "vitest";
 import { bytesOf, startingWith } from "../../../../node/src/store/bytes.ts";
 import {
@@ -32,7 +33,7 @@ test("a service's tables are copied, unless they are guarded or bound to the old
   const next = await storeWith(["stale"], [`${bills}/`]);
 
   const [wanted, present] = [await readCarried(old), await readCarried(next)];
-  expect(await copyKeys(next, wanted.carried, present.carried)).toEqual([bills]);
+  expect(await copyKeys(next, { etcd: old, keys: wanted }, present.carried)).toEqual([bills]);
   const after = await readCarried(next);
   expect(after.carried.map(nameOf)).toEqual(copied);
   expect([...after.services]).toEqual([]);
@@ -49,8 +50,20 @@ test("a leased key of the target counts as replaced, and loses its lease", async
   const wanted = await readCarried(old);
   const present = concerned(await readCarried(next), wanted);
   expect(lossesOf(present, wanted.carried)).toEqual({ deleted: [], replaced: ["a"] });
-  await copyKeys(next, wanted.carried, present);
+  await copyKeys(next, { etcd: old, keys: wanted }, present);
   const { carried, leased } = await readCarried(next);
   expect([carried.map(nameOf), leased.map(nameOf)]).toEqual([["a"], ["lock"]]);
+  for (const etcd of [old, next]) etcd.close();
+});
+
+test("the clients' values are not kept in memory, and are copied as they were when they were read", async () => {
+  const [old, next] = [await storeWith(["a"]), await storeWith([])];
+  const wanted = await readCarried(old);
+  expect(wanted.carried).toMatchObject([{ value: null }]);
+  await old.ask("kv/put", { key: btoa("a"), value: btoa("later") });
+  await copyKeys(next, { etcd: old, keys: wanted }, []);
+  const copied = await readCarried(next);
+  expect(copied.carried).toEqual(wanted.carried);
+  expect(copied.hash.digest("hex")).toBe(hash("sha256", `${btoa("a")} ${btoa("1")}\n`));
   for (const etcd of [old, next]) etcd.close();
 });
