@@ -1,81 +1,131 @@
 /**
- * Updates a cluster of the last release, one node after the other, while clients write. That release's own launcher
- * starts it, so its contracts, guest agents and data are the released ones too. Its sources come from git's history.
+ * Updates a cluster of earlier releases, one node after the other, while clients write. The older release's own launcher
+ * starts it, so its contracts, guest agents and data are the released ones too. The sources come from git's history.
  */
 
 import { execFileSync, spawnSync } from "node:child_process";
-import { existsSync } from "node:fs";
-import { symlink } from "node:fs/promises";
+import { hash } from "node:crypto";
+import { existsSync, readdirSync, readFileSync } from "node:fs";
+import { mkdir, symlink } from "node:fs/promises";
 import { createRequire } from "node:module";
 import { join, resolve } from "node:path";
+import { setTimeout as delay } from "node:timers/promises";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { createClient } from "../../node/client/index.ts";
+import { clusterVersionIn } from "../../node/src/commands/clusterVersion.ts";
 import type { flags } from "../../node/src/services/flags/index.ts";
+import { listDataFiles } from "../../node/src/storage/storeFiles/dataFile.ts";
+import { readIndex } from "../../node/src/storage/storeFiles/readIndex.ts";
+import { finish } from "../../node/src/store/steps.ts";
 import manifest from "../../package.json" with { type: "json" };
+import { listValueFiles } from "../../scripts/commands/store/directoryValues.ts";
 import type { AdaptNode } from "../../scripts/testbed/cluster/context.ts";
 import type { Cluster } from "../../scripts/testbed/cluster/handle.ts";
 import { startCluster } from "../../scripts/testbed/cluster/launch.ts";
 import { findBasePort } from "../../scripts/testbed/cluster/ports.ts";
+import { emptyFolder } from "../../scripts/testbed/disks.ts";
 import { flipBit } from "../node/storage/sample.ts";
-import { type Counter, getJson, increment, type Status, startLoad } from "../support/clients.ts";
+import {
+  attemptMs,
+  type Counter,
+  getJson,
+  increment,
+  type Status,
+  startLoad,
+} from "../support/clients.ts";
 import { temporaryFolder } from "../support/folders.ts";
+import { readManifest } from "../support/manifests.ts";
 
-const release = { commit: "e48c7c7e", version: "0.1.0" };
-const hasHistory = spawnSync("git", ["cat-file", "-e", release.commit]).status === 0;
+/** The versions that the releases report, by their commits. */
+const releases = { e48c7c7e: "0.1.0", "4838b3b4": "0.2.0" } as const;
+type Release = keyof typeof releases;
+type Build = Release | "current";
+const [olderRelease, lastRelease] = ["e48c7c7e", "4838b3b4"] as const;
+const hasHistory = [olderRelease, lastRelease].every(
+  (commit) => spawnSync("git", ["cat-file", "-e", commit]).status === 0,
+);
 /** Members of both versions compare their states at each checkpoint, and a restarted one needs a snapshot. */
 const nodeEnvironment = { CHECKPOINT_EVERY: "50", SNAPSHOT_EVERY: "100" };
 
+type Disk = "intact" | "damaged" | "empty";
 type NodeStatus = Status & { readonly node: { readonly version: string } };
 
 test("nodes of the last release are replaced one by one under load, and nothing is lost", async (context) => {
-  context.skip(!hasHistory, `needs commit ${release.commit}, which a clone with all history has`);
+  context.skip(!hasHistory, "needs the releases' commits, which a clone with all history has");
   const folder = temporaryFolder();
-  const startReleased = await launcherOfRelease(folder);
-  const updated = new Set<number>();
-  const adaptNode: AdaptNode = (number, command) =>
-    updated.has(number - 1)
-      ? { ...command, args: command.args.with(-1, resolve("node/src/main.ts")) }
-      : command;
+  const roots = {
+    [olderRelease]: await unpackRelease(olderRelease, folder),
+    [lastRelease]: await unpackRelease(lastRelease, folder),
+    current: resolve("."),
+  };
+  const builds: Build[] = [olderRelease, olderRelease, olderRelease];
+  const adaptNode: AdaptNode = (number, command) => {
+    const main = join(roots[builds[number - 1] ?? "current"], "node/src/main.ts");
+    return { ...command, args: command.args.with(-1, main) };
+  };
+  const startReleased = loadLauncher(roots[olderRelease]);
   const dataDir = join(folder, "cluster");
   const options = { dataDir, nodeCount: 3, basePort: await findBasePort(3), nodeEnvironment };
   const cluster = await startReleased({ ...options, adaptNode });
   onTestFinished(() => cluster.stop());
   const urls = cluster.nodes.map(({ url }) => url);
   const [first = ""] = urls;
-  expect(manifest.version).not.toBe(release.version);
+  expect(manifest.version).not.toBe(releases[olderRelease]);
   const ordered = await increment(first, { key: "order-17", by: 5 });
 
   const increments = startLoad(urls, 3);
   const flagWrites = startFlagWrites(urls);
-  async function update(position: number, disk: "intact" | "damaged" = "intact"): Promise<void> {
-    const snapshot = join(cluster.nodes[position]?.dataDir ?? "", "snapshot");
+  const largePuts = startLargePuts(urls);
+  const diskOf = (position: number) => cluster.nodes[position]?.dataDir ?? "";
+  /** A member whose disk is not intact gets a snapshot from the leader. */
+  async function replace(position: number, build: Build, disk: Disk = "intact"): Promise<void> {
+    const snapshot = join(diskOf(position), "snapshot");
     await expect.poll(() => existsSync(snapshot)).toBe(true);
-    updated.add(position);
+    builds[position] = build;
     await cluster.kill(position, "SIGTERM");
     if (disk === "damaged") flipBit(snapshot, 100);
+    if (disk === "empty") await emptyFolder(diskOf(position));
     await cluster.restart(position);
     await cluster.waitUntilServing(120_000);
+    await expectProgress();
+    await expectLargeValues(urls[position] ?? "", largePuts.acknowledged());
   }
   async function expectProgress(): Promise<void> {
     const [incrementsBefore, flagsBefore] = [increments.acknowledged(), flagWrites.acknowledged()];
+    const putsBefore = largePuts.acknowledged();
     await expect.poll(increments.acknowledged).toBeGreaterThan(incrementsBefore + 100);
     await expect.poll(flagWrites.acknowledged).toBeGreaterThan(flagsBefore + 10);
+    await expect.poll(largePuts.acknowledged).toBeGreaterThan(putsBefore + 5);
     expect((await statusesOf(cluster)).map(({ node }) => node.version)).toEqual(
-      urls.map((_, position) => (updated.has(position) ? manifest.version : release.version)),
+      builds.map((build) => (build === "current" ? manifest.version : releases[build])),
     );
   }
+  /** A restarted member's log begins at its snapshot, so that it has to send this to an empty member. */
+  async function leadWithSnapshot(position: number): Promise<void> {
+    await moveLeader(cluster, position);
+    const log = await getJson<{ readonly firstIndex: number }>(`${urls[position]}/log?limit=1`);
+    expect(log.firstIndex).toBeGreaterThan(1);
+  }
   await expectProgress();
-  // An old node leads a new one, then a new one leads an old one.
   const leader = await leaderOf(cluster);
+  const [second, third] = [(leader + 1) % 3, (leader + 2) % 3];
   // Old members would close the channel of a new one that told them of its disk's mark.
-  await update((leader + 1) % 3, "damaged");
-  await expectProgress();
-  await update(leader);
-  await moveLeader(cluster, leader);
-  await expectProgress();
-  await update((leader + 2) % 3);
-  await expectProgress();
+  await replace(second, "current", "damaged");
+  // A member goes back, although it has values in files.
+  await expect.poll(() => listDataFiles(diskOf(second))).not.toEqual([]);
+  await replace(second, lastRelease);
+  // An old leader sends its snapshot to a new member, then a new leader to an old member.
+  await leadWithSnapshot(second);
+  await replace(leader, "current", "empty");
+  await leadWithSnapshot(leader);
+  await replace(third, lastRelease, "empty");
+  await replace(second, "current");
+  const findVersions = () => builds.map((_, position) => readManifestVersion(diskOf(position)));
+  expect(findVersions()).toEqual([null, null, null]);
+  await replace(third, "current");
+  await expect.poll(findVersions).toEqual([3, 3, 3]);
 
+  const putCount = await largePuts.stop();
   const [{ acknowledged }, flagCount] = await Promise.all([increments.stop(), flagWrites.stop()]);
   const values = acknowledged.map(({ value }) => value).toSorted((a, b) => a - b);
   expect(values).toEqual(values.map((_, offset) => ordered.value + 1 + offset));
@@ -84,29 +134,110 @@ test("nodes of the last release are replaced one by one under load, and nothing 
       expect((await getJson<Counter>(`${url}/counter`)).value).toBe(values.at(-1));
       expect(await getJson(`${url}/flags/rolling`)).toMatchObject({ version: flagCount });
       expect((await increment(url, { key: "order-17", by: 5 })).index).toBe(ordered.index);
+      await expectLargeValues(url, putCount);
     }
   }
   await expectAllWrites();
+
+  // There is no way back now. The last release ends, and leaves the converted data as they are.
+  await cluster.kill(third, "SIGTERM");
+  const converted = hashFiles(diskOf(third));
+  builds[third] = lastRelease;
+  await cluster.restart(third);
+  await expect(cluster.waitUntilServing(120_000, [third])).rejects.toThrow(
+    "cannot be read: is it a later version's?",
+  );
+  expect(hashFiles(diskOf(third))).toEqual(converted);
 
   // Today's launcher resumes the folder that the released one made.
   await cluster.stop();
   const resumed = await startCluster(options);
   onTestFinished(() => resumed.stop());
   await expectAllWrites();
+  await expect.poll(findVersions).toEqual([3, 3, 3]);
 }, 600_000);
 
-/** Unpacks the release into the folder, where it runs with today's packages. */
-async function launcherOfRelease(folder: string): Promise<typeof startCluster> {
-  const archive = join(folder, "release.tar");
+/** Unpacks a release into a folder of its own, where it runs with today's packages. @returns that folder */
+async function unpackRelease(commit: Release, parent: string): Promise<string> {
+  const root = join(parent, commit);
+  const archive = `${root}.tar`;
   const parts = ["package.json", "node", "scripts", "simulator"];
-  execFileSync("git", ["archive", "--output", archive, release.commit, ...parts]);
-  execFileSync("tar", ["-xf", archive, "-C", folder]);
-  await symlink(resolve("node_modules"), join(folder, "node_modules"));
-  // Loaded by Node.js itself, as it was when it was released, and not by Vitest.
-  const launcher = createRequire(import.meta.url)(
-    join(folder, "scripts/testbed/cluster/launch.ts"),
-  );
+  await mkdir(root);
+  execFileSync("git", ["archive", "--output", archive, commit, ...parts]);
+  execFileSync("tar", ["-xf", archive, "-C", root]);
+  await symlink(resolve("node_modules"), join(root, "node_modules"));
+  return root;
+}
+
+/** Loaded by Node.js itself, as it was when it was released, and not by Vitest. */
+function loadLauncher(root: string): typeof startCluster {
+  const launcher = createRequire(import.meta.url)(join(root, "scripts/testbed/cluster/launch.ts"));
   return (launcher as { readonly startCluster: typeof startCluster }).startCluster;
+}
+
+/** @returns the cluster version in the directory's snapshot; null unless that is a manifest */
+function readManifestVersion(directory: string): number | null {
+  const found = readManifest(directory);
+  if (found === null) return null;
+  const files = listValueFiles(directory, found);
+  const store = finish(readIndex(found, { directory, files, isBlocking: true }));
+  return store === null ? null : clusterVersionIn(store);
+}
+
+/** The files that hold the state, and any that were set aside as damaged. */
+function hashFiles(directory: string): Readonly<Record<string, string>> {
+  const names = readdirSync(directory).filter((name) =>
+    /^(snapshot|promises|lost-data|[0-9a-f]+\.)/.test(name),
+  );
+  return Object.fromEntries(
+    names.map((name) => [name, hash("sha256", readFileSync(join(directory, name)))]),
+  );
+}
+
+/** In base64. The values are long enough to be kept in files. The first fills a block, which is written at once. */
+function makeLargePut(number: number): { readonly key: string; readonly value: string } {
+  const key = `large/${String(number).padStart(6, "0")}`;
+  const bytes = number === 0 ? 1_100_000 : 256 + (number % 8) * 256;
+  return { key: btoa(key), value: btoa(key.padEnd(bytes, `${number} `)) };
+}
+
+/** Puts one key after another. A put that fails is repeated at the next node. */
+function startLargePuts(urls: readonly string[]) {
+  let count = 0;
+  let isStopping = false;
+  async function put(url: string): Promise<boolean> {
+    const body = JSON.stringify(makeLargePut(count));
+    const signal = AbortSignal.timeout(attemptMs);
+    const response = await fetch(`${url}/v3/kv/put`, { method: "POST", body, signal });
+    await response.arrayBuffer();
+    return response.ok;
+  }
+  async function write(): Promise<void> {
+    for (let attempt = 0; !isStopping; attempt += 1) {
+      if (await put(urls[attempt % urls.length] ?? "").catch(() => false)) count += 1;
+      await delay(50);
+    }
+  }
+  const writing = write();
+  async function stop(): Promise<number> {
+    isStopping = true;
+    await writing;
+    return count;
+  }
+  onTestFinished(async () => void (await stop()));
+  return { acknowledged: () => count, stop };
+}
+
+/** Reads the member's own copy, which may lag for a moment. */
+async function expectLargeValues(url: string, count: number): Promise<void> {
+  const range = { key: makeLargePut(0).key, range_end: makeLargePut(count).key };
+  const body = JSON.stringify({ ...range, serializable: true });
+  async function read(): Promise<readonly object[]> {
+    const response = await fetch(`${url}/v3/kv/range`, { method: "POST", body });
+    const { kvs = [] } = (await response.json()) as { kvs?: { key: string; value: string }[] };
+    return kvs.map(({ key, value }) => ({ key, value }));
+  }
+  await expect.poll(read).toEqual(Array.from({ length: count }, (_, at) => makeLargePut(at)));
 }
 
 /** Each write names the version that it replaces, so one that is lost or applied twice has the next refused. */
