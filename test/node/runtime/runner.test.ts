@@ -1,0 +1,54 @@
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { expect, onTestFinished, test, vi } from "vitest";
+import type { Input } from "../../../node/src/consensus/input.ts";
+import type { Replica } from "../../../node/src/consensus/state/replica.ts";
+import type { Journal } from "../../../node/src/runtime/ports.ts";
+import { startRunner } from "../../../node/src/runtime/runner.ts";
+import { a, b, c } from "../consensus/boots.ts";
+import { serving } from "../consensus/protocol/cluster.ts";
+import { hear, messagesOf, propose } from "../consensus/support.ts";
+
+/** Gives the replica an input that it must write, and waits until the runner has nothing left to do. */
+async function runUntilWritten(replica: Replica, input: Input) {
+  const journal: Partial<Journal> = { write: async () => undefined };
+  const send = vi.fn();
+  const runner = startRunner({
+    replica,
+    journal: journal as Journal,
+    send,
+    perform: () => undefined,
+    carryOut: ({ wallMs }) => ({
+      kind: "propose",
+      wallMs,
+      commands: [{ ticket: 0, payload: Uint8Array.of(1) }],
+    }),
+    uncommitted: () => 0,
+    isReady: () => true,
+    isWanted: () => true,
+    clock: () => ({ monotonicMs: 0, wallMs: 0 }),
+    tickMs: 2 ** 30,
+    onDefect: (error) => expect.unreachable(String(error)),
+  });
+  onTestFinished(runner.stop);
+  runner.input(input);
+  await nextTurn();
+  await nextTurn();
+  return { runner, send };
+}
+
+test("a leader counts its finished write without waiting for another input", async () => {
+  const { runner } = await runUntilWritten(serving([a]).replica(a), propose(1));
+  expect(runner.replica().commitIndex).toBe(2);
+});
+
+test("a follower acknowledges a finished write at once, and notes it with the next input", async () => {
+  const cluster = serving([a, b, c]);
+  const [append = expect.unreachable()] = messagesOf(cluster.take(a, propose(1)), "append", b);
+  const { runner, send } = await runUntilWritten(cluster.replica(b), hear(a, append));
+  expect(send.mock.calls).toMatchObject([[{ message: { kind: "ack", matchIndex: 2 } }]]);
+  expect(runner.replica().durable.lastIndex).toBe(1);
+
+  runner.input({ kind: "attesting", members: [] });
+  await nextTurn();
+  expect(runner.replica().durable.lastIndex).toBe(2);
+});
