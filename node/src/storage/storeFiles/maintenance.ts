@@ -1,6 +1,6 @@
 /**
- * The background work on the files of values: cleaning, a check of all values after each start and each snapshot from
- * another member, and further attempts to fetch values that no member has supplied.
+ * The background work on the files of values: cleaning; a check of all values after each start, each snapshot from
+ * another member and each find of damage; and further attempts to fetch values that no member has supplied.
  *
  * The check finds damage before a client does, and before the other members lose their copies.
  */

@@ -168,7 +168,8 @@ function createParts(
   const { directory, persistence, log, count } = options;
   const retention = createRetention(options.durableFiles, onRelease);
   const unavailable = new Set<StoredVersion>();
-  const repair = createValueRepair({ ...options, unavailable });
+  const onFound = (): void => maintenance.requestCheck();
+  const repair = createValueRepair({ ...options, unavailable, onFound });
   const values = createValueFiles({ ...options, retention, repair });
   const shared = { ...options, values, retention };
   const writer = createSnapshotWriter({ ...shared, onWritten: persistence.createReporter() });

@@ -18,6 +18,8 @@ export type ValueRepairOptions = {
   readonly log: Pick<Log, "warn" | "error">;
   readonly count: Count;
   readonly fetchValues: FetchValues;
+  /** Called when damage is found. There is often more of it nearby. */
+  readonly onFound: () => void;
   /** The values that could not be fetched or written back are kept here, until they are. */
   readonly unavailable: Set<StoredVersion>;
 };
@@ -83,6 +85,7 @@ export function createValueRepair(options: ValueRepairOptions): ValueReaderOptio
     const isNeeded = (version: StoredVersion) => !openFileOf(version).isDeleted;
     const found = damaged.filter((version) => isNeeded(version) && !unavailable.has(version));
     count("values_damaged_total", undefined, found.length);
+    if (found.length > 0) options.onFound();
     if (found.length > 0 && isDue("damaged")) {
       log.warn(
         describe(found),

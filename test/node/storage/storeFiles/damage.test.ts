@@ -1,6 +1,7 @@
 import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, truncateSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
+import { notCached } from "../../../../node/src/store/storedValues.ts";
 import { flipBit } from "../sample.ts";
 import { makeValue, openMember, putOf, restart, run } from "./member.ts";
 
@@ -42,6 +43,21 @@ test("the check after a start repairs a value that no client has read", async ()
   member.others.push(other.answer);
   member.files.maintain(member.machine.store());
   await expect.poll(() => readFileSync(place.path).equals(intact)).toBe(true);
+});
+
+test("damage that a read finds has the other values checked too", async () => {
+  const [member, other] = [await openMember(), await openMember()];
+  member.followers.push(other.machine);
+  member.others.push(other.answer);
+  for (const key of ["a", "b"]) await member.put(key, makeValue(key));
+  await member.snapshot();
+  const { path } = member.placeOf("a");
+  const intact = readFileSync(path);
+  truncateSync(path, 0);
+  Object.assign(member.find("a") ?? {}, { cachedAt: notCached });
+  expect(await member.read("a")).toBe(makeValue("a"));
+  member.files.maintain(member.machine.store());
+  await expect.poll(() => readFileSync(path).equals(intact)).toBe(true);
 });
 
 test("a value that no member supplies fails its own reads only, until one does", async () => {
