@@ -36,10 +36,11 @@ const faults: Readonly<Record<string, Fault>> = {
     await restart(clients, machines, { isPowerFailure: true, damaged, damage: damageValues });
   },
   async "damaged index while a member lags"(clients, machine) {
-    flipIndexBit(machine);
+    if (mayLoseLog(clients, machine)) flipIndexBit(machine);
     await lag(clients, random().pick(clients.cluster.machines));
   },
   async "deleted files"(clients, machine) {
+    if (!mayLoseLog(clients, machine)) return;
     await restart(clients, [machine], {
       isPowerFailure: true,
       damaged: [machine],
@@ -110,6 +111,12 @@ const favoured = [
   "slow reads",
 ];
 
+/** A run that ends waiting for an operator skips the checks of the files. */
+function mayLoseLog({ cluster: { machines } }: Clients, machine: Machine): boolean {
+  const damaged = machines.filter((each) => each.isDamaged || each === machine);
+  return damaged.length <= machines.length / 2;
+}
+
 /** Keeps a member away until it probably needs a snapshot. */
 async function lag({ cluster }: Clients, { site }: Machine): Promise<void> {
   cluster.network.isolated.add(memberAt(site));
@@ -119,9 +126,13 @@ async function lag({ cluster }: Clients, { site }: Machine): Promise<void> {
 
 /** Waits until the member fetches files, and then causes a fault there or at the leader. */
 async function interruptFetch(clients: Clients, machine: Machine): Promise<void> {
-  for (const endMs = nowMs() + 3_000; machine.fetchingBoot === null; await sleep(2)) {
-    if (nowMs() > endMs) return;
-  }
+  // Otherwise the few files would arrive at once.
+  const { extraDelayMs } = clients.cluster.network;
+  extraDelayMs.set(memberAt(machine.site), 30);
+  const endMs = nowMs() + 4_000;
+  while (machine.fetchingBoot === null && nowMs() < endMs) await sleep(2);
+  extraDelayMs.delete(memberAt(machine.site));
+  if (machine.fetchingBoot === null) return;
   if (random().chance(0.5)) await waitForWrite(machine, ".values", 20);
   const [name, target] = random().pick([
     ["kill", machine],
@@ -129,6 +140,7 @@ async function interruptFetch(clients: Clients, machine: Machine): Promise<void>
     ["power failure", machine],
     ["full disk", machine],
     ["failing disk", machine],
+    ["kill", findLeader(clients) ?? machine],
     ["kill", findLeader(clients) ?? machine],
   ] as const);
   note(() => `fault: ${name} at ${letterAt(target.site)}, during a fetch`);

@@ -74,12 +74,12 @@ export const fixes: readonly Fix[] = [
     edits: [
       {
         file: "store/keyspace.ts",
-        find: "value === null ? replaced + footprintOf(version) : replaced",
-        replace: "previous === null ? 0 : footprintOf(previous)",
+        find: "if (isDeletion(version)) countHistory(space, version, sign);",
+        replace: "",
       },
       {
         file: "store/keyspace.ts",
-        find: "space.historyBytes -= footprintOf(deletion);",
+        find: "countHistory(space, deletion, -1);",
         replace: "",
       },
     ],
@@ -92,6 +92,17 @@ export const fixes: readonly Fix[] = [
         file: "storage/storeFiles/valueReader.ts",
         find: 'hash("sha256", bytes, "binary") === version.valueHash',
         replace: "bytes.length === fileBytesOf(version)",
+      },
+    ],
+  },
+  {
+    name: "files stay until a later manifest is durable",
+    protects: "only real damage is reported",
+    edits: [
+      {
+        file: "storage/storeFiles/retention.ts",
+        find: "[durable, ...kept,",
+        replace: "[...kept,",
       },
     ],
   },
