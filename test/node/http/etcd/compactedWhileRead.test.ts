@@ -4,7 +4,7 @@ import { clientWork } from "../../../../node/src/runtime/lib/clientWork.ts";
 import { finish } from "../../../../node/src/store/steps.ts";
 import { base64, client } from "./client.ts";
 
-const keyCount = 2_560;
+const keyCount = 5_120;
 const perTransaction = 128;
 const all = { key: base64("k"), range_end: base64("l"), count_only: true };
 const compacted = "etcdserver: mvcc: required revision has been compacted";
@@ -28,7 +28,7 @@ function interruptedAfter(stepsBefore: number) {
   async function compactTo(revision: string): Promise<void> {
     await ask("etcdserverpb.KV/Compact", { revision });
     // Each commit forgets a thousand versions.
-    for (let commits = 0; commits < 8; commits += 1) {
+    for (let commits = 0; commits < 16; commits += 1) {
       await ask("etcdserverpb.KV/Put", { key: base64("other") });
     }
   }
