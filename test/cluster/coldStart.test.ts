@@ -3,6 +3,8 @@
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test, vi } from "vitest";
+import { sha256Chain } from "../../node/src/storage/digest.ts";
+import { readLog } from "../../node/src/storage/recovery.ts";
 import { flipBit, segmentsIn } from "../node/storage/sample.ts";
 import { type Counter, getJson, increment } from "../support/clients.ts";
 import { useCluster } from "../support/cluster.ts";
@@ -27,6 +29,11 @@ test("with COLD_START=majority two of three go on after an outage, and the third
 test("when both disks with the last writes are damaged, the cluster waits until the loss is accepted", async () => {
   const damaged = [0, 1];
   const dataDirs = damaged.map((position) => cluster.nodes[position]?.dataDir ?? "");
+  // The intact disk must have the last increment. A read at its member does not prove that.
+  const { index } = await getJson<Counter>(`${url(0)}/counter`);
+  const readLastIndex = () =>
+    readLog(cluster.nodes[2]?.dataDir ?? "", sha256Chain).entries.at(-1)?.index;
+  await expect.poll(readLastIndex).toBeGreaterThanOrEqual(index);
   await cluster.kill(2, "SIGKILL");
   await cluster.waitUntilServing(60_000, damaged);
   const written = await increment(url(0), { by: 100 });
