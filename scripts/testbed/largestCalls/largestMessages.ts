@@ -119,8 +119,7 @@ function isChoice({ fields }: Message<unknown>): boolean {
 
 const choiceOf = ({ fields }: Message<unknown>): string => fields.map(({ name }) => name).join("|");
 
-const hasList = ({ fields }: Message<unknown>): boolean =>
-  fields.some((field) => field.repeated);
+const hasList = ({ fields }: Message<unknown>): boolean => fields.some((field) => field.repeated);
 
 /** @returns the number of alternatives for each choice, by the choice's name */
 function choicesIn(

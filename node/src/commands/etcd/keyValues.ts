@@ -74,6 +74,7 @@ export function* readValues(kvs: readonly (KeyValue | null)[]): Steps<void> {
 
 /** @param lease 8 bytes, or empty */
 export function leaseIdOf(lease: Bytes): bigint {
+  if (lease === "") return 0n;
   let id = 0n;
   for (let at = 0; at < lease.length; at += 1) id = (id << 8n) | BigInt(lease.charCodeAt(at));
   return BigInt.asIntN(64, id);

@@ -5,6 +5,7 @@
  */
 import { type Bytes, bytesOf } from "../../store/bytes.ts";
 import {
+  reserve,
   reusedWriter,
   textOf,
   type Writer,
@@ -66,6 +67,7 @@ export function* encodeParts(
       if (to.length < partBytes) continue;
       yield writtenSoFar(to);
       to = writer();
+      reserve(to, partBytes + partBytes / 8);
     }
   }
   yield writtenSoFar(to);
@@ -164,8 +166,9 @@ function endPart(to: Writer, lengthAt: number): void {
     to.bytes[lengthAt] = length;
     return;
   }
-  const moved = Math.floor(Math.log2(length) / 7);
-  writeCharacters(to, "\0".repeat(moved));
+  const moved = Math.floor((31 - Math.clz32(length)) / 7);
+  reserve(to, moved);
+  to.length += moved;
   const end = to.length;
   to.bytes.copyWithin(lengthAt + 1 + moved, lengthAt + 1, end - moved);
   to.length = lengthAt;

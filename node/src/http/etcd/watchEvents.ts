@@ -1,6 +1,7 @@
 /** Builds a watch's next events from the store's changes. */
-import { create } from "../../commands/etcd/message.ts";
+
 import { keyValueOf } from "../../commands/etcd/keyValues.ts";
+import { create } from "../../commands/etcd/message.ts";
 import { type Event, event, type WatchCreateRequest } from "../../commands/etcd/schema.ts";
 import { type Bytes, type Interval, isWithin } from "../../store/bytes.ts";
 import {
