@@ -18,6 +18,7 @@ async function main(): Promise<void> {
   const { createLogger } = await import("./telemetry/logger.ts");
   const { createMetrics } = await import("./telemetry/metrics.ts");
   const { collectAtFirstRest, loadOfProcess } = await import("./telemetry/firstCollection.ts");
+  const { collectYoungBuffers } = await import("./telemetry/youngCollections.ts");
   const { describe } = await import("./errors.ts");
   const { serviceAtWork } = await import("./runtime/hosting/serviceHost.ts");
   const { readFiles } = await import("./files.ts");
@@ -54,6 +55,7 @@ async function main(): Promise<void> {
   const services = await loadServices(config.services, config, config.servicesOff);
   const node = await startNode({ config, files, services, version, log, metrics, onHalt: end });
   collectAtFirstRest(() => loadOfProcess(metrics.loopDelayMs()));
+  collectYoungBuffers();
   let stopping = false;
   stop = (signal) => {
     if (stopping) return;

@@ -38,7 +38,7 @@ export function reusedWriter(): () => Writer {
 }
 
 /** A writer that grew beyond this size is replaced, so that one large value does not hold the memory for good. */
-const reusedMax = 65_536;
+const reusedMax = 1_048_576;
 
 /** A writer shared by all, for bytes that are hashed at once. */
 export const scratchWriter = reusedWriter();

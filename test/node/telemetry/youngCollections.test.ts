@@ -1,0 +1,19 @@
+import { afterEach, expect, test, vi } from "vitest";
+import { collectYoungBuffers } from "../../../node/src/telemetry/youngCollections.ts";
+
+afterEach(() => vi.useRealTimers());
+
+const mebibyte = 2 ** 20;
+
+test("the young generation is collected when buffers pile up, and not for those that stay", () => {
+  vi.useFakeTimers();
+  let bytes = 100 * mebibyte;
+  const collectYoung = vi.fn();
+  collectYoungBuffers({ readExternalBytes: () => bytes, collectYoung });
+  const counts = [0, 5, 10, 0, -60, 13].map((addedMiB) => {
+    bytes += addedMiB * mebibyte;
+    vi.advanceTimersByTime(5_000);
+    return collectYoung.mock.calls.length;
+  });
+  expect(counts).toEqual([0, 0, 1, 1, 1, 2]);
+});
