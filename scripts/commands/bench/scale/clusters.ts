@@ -1,6 +1,7 @@
 /** Starts fresh clusters for one part of `bench --scale`, and removes them afterwards. */
-import { copyFileSync, globSync, mkdirSync, rmSync } from "node:fs";
+import { copyFileSync, globSync, rmSync } from "node:fs";
 import { basename, join } from "node:path";
+import { makeFolder } from "../../../../node/src/folder.ts";
 import { reasonOf } from "../../../lib/failure.ts";
 import { complain } from "../../../lib/terminal.ts";
 import type { AdaptNode } from "../../../testbed/cluster/context.ts";
@@ -53,7 +54,7 @@ export async function withClusters(
       .flatMap(({ members }) => members)
       .filter((member) => member.pid() === null);
     const endings = ended.map(({ name }) => `${name} has ended`);
-    copyLogs(dataDir, logDir);
+    await copyLogs(dataDir, logDir);
     throw new Error([reasonOf(error), ...endings, `the logs are in ${logDir}`].join("; "), {
       cause: error,
     });
@@ -68,8 +69,8 @@ function reportEndings(line: string): void {
   if (line.includes(".log")) complain(line);
 }
 
-function copyLogs(dataDir: string, logDir: string): void {
-  mkdirSync(logDir, { recursive: true });
+async function copyLogs(dataDir: string, logDir: string): Promise<void> {
+  await makeFolder(logDir);
   for (const file of globSync(["ours/logs/*.log", "etcd/*.log"], { cwd: dataDir })) {
     copyFileSync(join(dataDir, file), join(logDir, basename(file)));
   }
