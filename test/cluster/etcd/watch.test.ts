@@ -12,6 +12,7 @@ import { firstRevision } from "../../../node/src/store/keyspace.ts";
 import { ask } from "../../../scripts/commands/chaos/clients/etcd.ts";
 import { follow } from "../../../scripts/commands/chaos/clients/storeClients.ts";
 import { createChanges } from "../../../scripts/commands/chaos/judge/changes.ts";
+import { encodeValue } from "../../../scripts/commands/chaos/largeValues.ts";
 import { becomes } from "../../../scripts/lib/wait.ts";
 import { leaderPosition, useCluster } from "../../support/cluster.ts";
 
@@ -29,8 +30,10 @@ const counted = bytesOf("batch");
 /** Writes batch `nth` once, at any member that accepts it. The guard fails if the batch was already written. */
 async function write(nth: number): Promise<void> {
   const keys = Array.from({ length: changesAtOnce - 1 }, (_, at) => bytesOf(`chaos/${at}`));
+  // Every second batch has values that are kept in files.
+  const value = bytesOf(encodeValue(String(nth)));
   const success = [counted, ...keys].map((key) =>
-    create(requestOp, { request_put: create(putRequest, { key, value: bytesOf(String(nth)) }) }),
+    create(requestOp, { request_put: create(putRequest, { key, value }) }),
   );
   const guard = create(compare, { target: "VERSION", key: counted, version: nth - 1 });
   let at = nth;
