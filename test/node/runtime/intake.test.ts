@@ -16,12 +16,13 @@ const goesOn = {
 const none = new Uint8Array();
 
 function open() {
-  const log = { underWay: 0, isReady: true };
+  const log = { underWay: 0, isReady: true, isOverloaded: false };
   const givenUp = new Set<number>();
   const intake = createIntake({
     wallMs: () => 7,
     uncommitted: () => log.underWay,
     isReady: () => log.isReady,
+    isOverloaded: () => log.isOverloaded,
     isWanted: (ticket) => !givenUp.has(ticket),
   });
   const propose = (count: number) => {
@@ -40,6 +41,16 @@ test("a lone command goes at once", () => {
   propose(1);
   expect(taken(leader)).toBe(1);
   expect(taken(leader)).toBe(0);
+});
+
+test("5.11 an overloaded leader holds commands back, but not reads", () => {
+  const { log, intake, propose, taken } = open();
+  log.isOverloaded = true;
+  propose(3);
+  intake.read(9);
+  expect(intake.takeCalls(leader)).toEqual([{ kind: "read", tickets: [9] }]);
+  log.isOverloaded = false;
+  expect(taken(leader)).toBe(3);
 });
 
 test("commands wait while more are under way than wait", () => {

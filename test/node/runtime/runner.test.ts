@@ -9,7 +9,7 @@ import { serving } from "../consensus/protocol/cluster.ts";
 import { hear, messagesOf, propose } from "../consensus/support.ts";
 
 /** Gives the replica an input that it must write, and waits until the runner has nothing left to do. */
-async function runUntilWritten(replica: Replica, input: Input) {
+async function runUntilWritten(replica: Replica, input: Input, isOverloaded = () => false) {
   const journal: Partial<Journal> = { write: async () => undefined };
   const send = vi.fn();
   const runner = startRunner({
@@ -24,6 +24,7 @@ async function runUntilWritten(replica: Replica, input: Input) {
     }),
     uncommitted: () => 0,
     isReady: () => true,
+    isOverloaded,
     isWanted: () => true,
     clock: () => ({ monotonicMs: 0, wallMs: 0 }),
     tickMs: 2 ** 30,
@@ -51,4 +52,32 @@ test("a follower acknowledges a finished write at once, and notes it with the ne
   runner.input({ kind: "attesting", members: [] });
   await nextTurn();
   expect(runner.replica().durable.lastIndex).toBe(2);
+});
+
+test("5.11 an overloaded follower repeats its last position, until it has caught up", async () => {
+  const cluster = serving([a, b, c]);
+  const nextAppend = () => {
+    const [append = expect.unreachable()] = messagesOf(cluster.take(a, propose(1)), "append", b);
+    return append;
+  };
+  const [first, second] = [nextAppend(), nextAppend()];
+  let isOverloaded = true;
+  const { runner, send } = await runUntilWritten(
+    cluster.replica(b),
+    hear(a, first),
+    () => isOverloaded,
+  );
+  const deliver = async (append: typeof first) => {
+    runner.input(hear(a, append));
+    await nextTurn();
+    await nextTurn();
+  };
+  await deliver({ ...second, round: 7 });
+  isOverloaded = false;
+  await deliver({ ...second, round: 8 });
+  expect(send.mock.calls.map(([{ message }]) => message)).toMatchObject([
+    { matchIndex: 2, matchHash: first.entries[0]?.hash },
+    { matchIndex: 2, matchHash: first.entries[0]?.hash, round: 7 },
+    { matchIndex: 3, matchHash: second.entries[0]?.hash, round: 8 },
+  ]);
 });

@@ -18,8 +18,8 @@ export type BacklogOptions = {
 };
 
 export type Backlog = {
-  /** Starts the work at once if nothing waits. */
-  add(work: Work): void;
+  /** Starts the work at once if nothing waits. @param bytes the size of its entries */
+  add(work: Work, bytes?: number): void;
   /**
    * Reads a snapshot. It replaces one that is being read, and all work that waits.
    *
@@ -27,20 +27,28 @@ export type Backlog = {
    */
   restore(snapshot: Snapshot, tell?: Tell): Promise<void>;
   isEmpty(): boolean;
+  /** The size of the entries that wait. */
+  waitingBytes(): number;
 };
+
+type Queue = { readonly work: Work; readonly bytes: number }[];
 
 export function createBacklog({ read, onRead }: BacklogOptions): Backlog {
   /** null if nothing waits and no snapshot is being read. */
-  let waiting: Work[] | null = null;
+  let waiting: Queue | null = null;
+  let waitingBytes = 0;
 
-  function catchUp(after: Work[]): void {
+  function catchUp(after: Queue): void {
     const [next] = after;
     if (waiting !== after) return;
     if (next === undefined) {
       waiting = null;
       return;
     }
-    if (next()) after.shift();
+    if (next.work()) {
+      after.shift();
+      waitingBytes -= next.bytes;
+    }
     setImmediate(catchUp, after);
   }
 
@@ -55,16 +63,19 @@ export function createBacklog({ read, onRead }: BacklogOptions): Backlog {
   }
 
   return {
-    add(work) {
-      if (waiting !== null) waiting.push(work);
-      else if (!work()) {
-        waiting = [work];
+    add(work, bytes = 0) {
+      if (waiting === null) {
+        if (work()) return;
+        waiting = [];
         setImmediate(catchUp, waiting);
       }
+      waiting.push({ work, bytes });
+      waitingBytes += bytes;
     },
     restore(snapshot, tell) {
-      const after: Work[] = [];
+      const after: Queue = [];
       waiting = after;
+      waitingBytes = 0;
       return new Promise((resolve, reject) => {
         function take(failure: { readonly error: unknown } | null): void {
           if (failure !== null) {
@@ -79,5 +90,6 @@ export function createBacklog({ read, onRead }: BacklogOptions): Backlog {
       });
     },
     isEmpty: () => waiting === null,
+    waitingBytes: () => waitingBytes,
   };
 }

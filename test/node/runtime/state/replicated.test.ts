@@ -217,3 +217,27 @@ test("after a large snapshot the next waits for as large a log, or five times th
   }
   expect(captured).toEqual([5, 15, 17]);
 });
+
+test("a member is overloaded while over 64 MiB of entries wait for a snapshot to be written or read", async () => {
+  const bytes = new Uint8Array(16 * 1_024 * 1_024);
+  const marks = entries([...largePuts(40), ...Array<Body>(5).fill(mark)]);
+  const [puts, large] = [marks.slice(0, 40), marks.slice(40).map((entry) => ({ ...entry, bytes }))];
+  const commitLarge = ({ replicated, commit }: ReturnType<typeof open>) =>
+    large.map((entry) => {
+      commit([entry]);
+      return replicated.isOverloaded();
+    });
+  const writer = open();
+  writer.commit(puts);
+  const writing = snapshotOf(writer.replicated, puts.at(-1) ?? expect.unreachable());
+  expect(commitLarge(writer)).toEqual([false, false, false, false, true]);
+  const snapshot = await writing;
+  expect(writer.replicated.isOverloaded()).toBe(false);
+
+  const reader = open();
+  const reading = reader.replicated.restore(snapshot);
+  expect(commitLarge(reader)).toEqual([false, false, false, false, true]);
+  await reading;
+  await expect.poll(reader.replicated.isWhole).toBe(true);
+  expect(reader.replicated.isOverloaded()).toBe(false);
+});

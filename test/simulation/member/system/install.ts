@@ -51,7 +51,7 @@ const portions: Readonly<Record<string, Readonly<Record<string, number>>>> = {
   "storage/storeFiles/transfer.ts": { keptMs: 2_000, abandonedMs: 4_000 },
   "commands/quota.ts": { reclaimedBytesMin: 16_384 },
   "store/storedValues.ts": { loadedBytesMax: 1_024 },
-  "runtime/state/replicated.ts": { commitMsMax: 1 },
+  "runtime/state/replicated.ts": { commitMsMax: 1, gatheredBytesMax: 4_096 },
   "commands/stateMachine.ts": { notedAtOnce: 8 },
   "commands/etcd/range.ts": { keysAtOnce: 16 },
   "commands/etcd/leases.ts": { revokedAtOnce: 2 },
