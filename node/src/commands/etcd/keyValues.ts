@@ -52,6 +52,27 @@ export function measureKeyValue(kv: KeyValue): number {
   return kv.key.length + (kv instanceof StoredKeyValue ? kv.stored.valueBytes : kv.value.length);
 }
 
+/** In a large store, each pass over a long list waits for scattered memory. So its size is kept. */
+const sizes = new WeakMap<readonly KeyValue[], number>();
+const notedLengthMin = 100;
+
+/** @param bytes the result of `measureKeyValues`. The list must not change afterwards. */
+export function noteSize(kvs: readonly KeyValue[], bytes: number): void {
+  if (kvs.length >= notedLengthMin) sizes.set(kvs, bytes);
+}
+
+/** The length of all keys and values, but at most `bytesMax`. */
+export function measureKeyValues(kvs: readonly KeyValue[], bytesMax: number): number {
+  const noted = sizes.get(kvs);
+  if (noted !== undefined) return Math.min(noted, bytesMax);
+  let bytes = 0;
+  for (const kv of kvs) {
+    bytes += measureKeyValue(kv);
+    if (bytes >= bytesMax) return bytesMax;
+  }
+  return bytes;
+}
+
 export function isUnread(kv: KeyValue | null): kv is StoredKeyValue {
   return kv instanceof StoredKeyValue && kv.loaded === null;
 }

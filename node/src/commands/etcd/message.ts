@@ -14,6 +14,8 @@ export type Names = readonly string[];
 export type Field = {
   readonly number: number;
   readonly type: Scalar | Names | (() => Message<unknown>);
+  /** Follows from `type`. It is always a string, so V8 can compare it by its address. */
+  readonly kind: Scalar | "enumeration" | "message";
   readonly repeated: boolean;
   /** For a field of a choice: null unless it was sent. */
   readonly optional: boolean;
@@ -65,7 +67,12 @@ function field<Value>(
   { repeated = false, optional = false }: Partial<Pick<Field, "repeated" | "optional">> = {},
 ): Typed<Value> {
   const initial = repeated ? none : optional ? null : initialOf(type);
-  return { number, type, repeated, optional, initial };
+  return { number, type, kind: kindOf(type), repeated, optional, initial };
+}
+
+function kindOf(type: Field["type"]): Field["kind"] {
+  if (typeof type === "string") return type;
+  return typeof type === "function" ? "message" : "enumeration";
 }
 
 const none = Object.freeze([]);

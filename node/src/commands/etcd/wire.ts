@@ -114,13 +114,12 @@ function writeUnlessDefault(to: Writer, field: Field, held: unknown): void {
   if (held !== null && (field.optional || held !== field.initial)) writeField(to, field, held);
 }
 
-function writeTag(to: Writer, { number, type }: Field): void {
-  const isDelimited = typeof type === "function" || type === "bytes" || type === "string";
-  writeVarint(to, number * 8 + (isDelimited ? wireTypes.delimited : wireTypes.varint));
+function writeTag(to: Writer, field: Field): void {
+  writeVarint(to, field.number * 8 + (isVarint(field) ? wireTypes.varint : wireTypes.delimited));
 }
 
 function writeField(to: Writer, field: Field, value: unknown): void {
-  const { type } = field;
+  const { type, kind } = field;
   writeTag(to, field);
   if (typeof type === "function") {
     const lengthAt = beginPart(to);
@@ -128,10 +127,10 @@ function writeField(to: Writer, field: Field, value: unknown): void {
     endPart(to, lengthAt);
     return;
   }
-  switch (type) {
+  switch (kind) {
     case "bytes":
     case "string": {
-      const characters = type === "string" ? toUtf8(value as string) : (value as string);
+      const characters = kind === "string" ? toUtf8(value as string) : (value as string);
       writeVarint(to, characters.length);
       writeCharacters(to, characters);
       return;
@@ -242,12 +241,12 @@ function readRepeated(from: Span, field: Field, wireType: number): unknown[] {
   return values;
 }
 
-function isVarint({ type }: Field): boolean {
-  return typeof type !== "function" && type !== "bytes" && type !== "string";
+function isVarint({ kind }: Field): boolean {
+  return kind !== "message" && kind !== "bytes" && kind !== "string";
 }
 
 function readField(from: Span, field: Field, wireType: number): unknown {
-  const { type, number } = field;
+  const { type, kind, number } = field;
   if (wireType !== (isVarint(field) ? wireTypes.varint : wireTypes.delimited)) {
     throw new MalformedError(`field ${number} has wire type ${wireType}`);
   }
@@ -256,10 +255,10 @@ function readField(from: Span, field: Field, wireType: number): unknown {
     checkDepth(inner.depth);
     return readMessage(inner, type());
   }
-  if (type === "bytes" || type === "string") {
+  if (kind === "bytes" || kind === "string") {
     const { bytes, at, end } = readSpan(from);
     const characters = textOf(bytes, at, end);
-    if (type === "bytes") return bytesOf(characters);
+    if (kind === "bytes") return bytesOf(characters);
     const text = fromUtf8(characters);
     if (text === null) throw new MalformedError(`field ${number} is no UTF-8`);
     return text;
@@ -267,17 +266,17 @@ function readField(from: Span, field: Field, wireType: number): unknown {
   return readScalar(from, field);
 }
 
-function readScalar(from: Span, { type, number }: Field): unknown {
+function readScalar(from: Span, { type, kind, number }: Field): unknown {
   const start = from.at;
   const value = readVarint(from);
-  if (type === "bool") return value !== 0;
-  if ((type === "int" || type === "uint32") && value <= Number.MAX_SAFE_INTEGER) return value;
+  if (kind === "bool") return value !== 0;
+  if ((kind === "int" || kind === "uint32") && value <= Number.MAX_SAFE_INTEGER) return value;
   from.at = start;
   const bits = readBits(from);
-  if (type === "uint64") return bits;
+  if (kind === "uint64") return bits;
   const signed = BigInt.asIntN(64, bits);
-  if (type === "int64") return signed;
-  if (type === "int") return intOf(signed);
+  if (kind === "int64") return signed;
+  if (kind === "int") return intOf(signed);
   const name = (type as Names)[value];
   if (name === undefined) throw new MalformedError(`field ${number} has no value ${value}`);
   return name;

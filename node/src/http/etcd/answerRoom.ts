@@ -5,7 +5,7 @@
  * so a very slow client looks the same.
  */
 import { EtcdError } from "../../commands/etcd/errors.ts";
-import { measureKeyValue } from "../../commands/etcd/keyValues.ts";
+import { measureKeyValues } from "../../commands/etcd/keyValues.ts";
 import { largeAnswerBytes } from "../../commands/etcd/range.ts";
 import type { RangeResponse } from "../../commands/etcd/schema.ts";
 import { type CallSignal, nodeSignalOf } from "./callSignal.ts";
@@ -129,22 +129,12 @@ export async function readWithinRoom(
 ): Promise<RangeResponse> {
   const found = await read();
   if (taker === undefined) return found;
-  const bytes = bytesIn(found.kvs, encodedBytesMax) + keyBytes * found.kvs.length;
+  const bytes = measureKeyValues(found.kvs, encodedBytesMax) + keyBytes * found.kvs.length;
   const turn = bytes < largeBytes ? null : room.enter(taker, bytes, signal);
   return turn === null ? found : turn.then(read);
 }
 
-/** Stops counting at `bytesMax`. */
-function bytesIn(kvs: RangeResponse["kvs"], bytesMax: number): number {
-  let bytes = 0;
-  for (const kv of kvs) {
-    bytes += measureKeyValue(kv);
-    if (bytes >= bytesMax) return bytesMax;
-  }
-  return bytes;
-}
-
 /** Whether the answer should be encoded while it is sent. */
 export function isLarge({ kvs }: RangeResponse): boolean {
-  return bytesIn(kvs, largeBytes) + keyBytes * kvs.length >= largeBytes;
+  return measureKeyValues(kvs, largeBytes) + keyBytes * kvs.length >= largeBytes;
 }
