@@ -1,5 +1,6 @@
 /** Gives services' commands their context on the leader, and records how they ran. */
 import { AsyncLocalStorage } from "node:async_hooks";
+import { EtcdError, errors } from "../../commands/etcd/errors.ts";
 import { describe } from "../../errors.ts";
 import type { Host } from "../../framework/command.ts";
 import type { Count, Log } from "../ports.ts";
@@ -47,6 +48,16 @@ export function noteFailure(
   log.error({ service, what, reason: describe(error) }, "a service failed: nothing was written");
 }
 
+/** That is not the service's fault, and is logged by itself. */
+function isStoreFull(error: unknown): boolean {
+  try {
+    return error instanceof EtcdError && error.message === errors.noSpace[0];
+  } catch {
+    // A service may throw an object that throws when it is examined.
+    return false;
+  }
+}
+
 export function serviceHost({
   url,
   cluster,
@@ -65,7 +76,9 @@ export function serviceHost({
     cluster,
     nowMs: readProcessorMs,
     within,
-    onFailure: (service, what, error) => noteFailure({ log, count }, { service, what, error }),
+    onFailure(service, what, error) {
+      if (!isStoreFull(error)) noteFailure({ log, count }, { service, what, error });
+    },
     onTaken(service, what, ms) {
       const command = `${service} ${what}`;
       if (!warmedUp.has(command)) warmedUp.add(command);

@@ -68,8 +68,10 @@ export function createTransfer(options: TransferOptions): Transfer {
         Math.max(wholeBytes.get(name) ?? 0, values.find(name)?.bytes ?? 0);
       wholeBytes = new Map(manifest.values.map(({ name }) => [name, findWhole(name)]));
       const isWhole = await fetchFiles(manifest, { ...options, from, wholeBytes, onFetched });
-      if (isWhole) options.onWritten(null);
-      return isWhole;
+      if (!isWhole) return false;
+      options.onWritten(null);
+      log.info({ index: at.index }, "the files of the leader's snapshot have arrived");
+      return true;
     } catch (error) {
       if (!isSystemError(error)) throw error;
       options.onWritten(error);

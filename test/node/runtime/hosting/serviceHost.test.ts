@@ -28,7 +28,7 @@ const rows = service("rows", { rows: table(z.string()) })
   });
 
 /** A leader and a follower, which knows only what the log says. */
-function leaderWith(deadlineMs: () => number) {
+function leaderWith(deadlineMs: () => number, quotaBytes = Number.POSITIVE_INFINITY) {
   const noted: unknown[] = [];
   const host = serviceHost({
     url: "http://leader.test",
@@ -39,7 +39,7 @@ function leaderWith(deadlineMs: () => number) {
   const within: typeof host.within = (of, run) =>
     host.within({ ...of, options: { endsSurely: true } }, () => withDeadline(deadlineMs(), run));
   const handlers = handlersOf([rows], { ...host, within });
-  const leader = createStateMachine({ ...storeOptions, handlers });
+  const leader = createStateMachine({ ...storeOptions, handlers, quotaBytes });
   const follower = createStateMachine(storeOptions);
   let index = 1;
   return {
@@ -72,6 +72,13 @@ test("wherever a command is cut off, nothing is written, and the next ones are c
   expect(finish(leader.capture())).toEqual(finish(follower.capture()));
   expect(leader.store().data.keyCount).toBe(40);
   expect(serviceAtWork()).toBeUndefined();
+});
+
+test("a full store is not logged or counted as a failure of the service", () => {
+  const { carryOut, noted } = leaderWith(() => 60_000, 1);
+  const outcomes = ["a", "b"].map((row) => carryOut("POST /row", row));
+  expect(JSON.stringify(outcomes[1])).toContain("database space exceeded");
+  expect(noted).toEqual([]);
 });
 
 test("it is told of by name, with how long it ran", () => {

@@ -411,6 +411,22 @@ test("a member that has rejoined is recovering and unhealthy until it has applie
   expect(statusOf(rejoined, nowMs).role).toBe("follower");
 });
 
+test("a member is unhealthy while it fetches or reads the leader's snapshot", () => {
+  const follower = hearing(alone, 10);
+  const healthWith = (change: object) =>
+    healthOf(stationWith({ ...follower, ...change }, [viewWith(all)]), nowMs);
+  const [ahead, applied] = [1, 0].map((by) => ({ at: { index: follower.commitIndex + by } }));
+  expect(healthWith({ incoming: ahead, snapshot: applied })).toEqual({
+    ok: false,
+    reason: "behind: it is fetching the leader's snapshot",
+  });
+  expect(healthWith({ snapshot: ahead })).toEqual({
+    ok: false,
+    reason: "behind: it is reading the leader's snapshot",
+  });
+  expect(healthWith({ incoming: applied, snapshot: applied })).toEqual({ ok: true });
+});
+
 test("a member whose disk completes no write is unhealthy, though no write has failed", () => {
   const diskWaitMs = 7 * alone.setup.suspectAfterMs;
   expect(healthOf(stationWith({ ...alone, diskWaitMs }, [viewWith(all)]), nowMs)).toEqual({

@@ -1,0 +1,39 @@
+import { expect, test, vi } from "vitest";
+import { createFullStoreLog } from "../../../../node/src/runtime/report/fullStore.ts";
+
+function open() {
+  const now = { ms: 0, memory: 0, disk: 0 };
+  const log = { info: vi.fn(), error: vi.fn() };
+  const usageOf = (held: number) => ({ all: 500, held, quotaBytes: 100 });
+  const measure = () => ({ memory: usageOf(now.memory), disk: usageOf(now.disk) });
+  const { sweep } = createFullStoreLog({ measure, nowMs: () => now.ms, log });
+  const change = (to: Partial<typeof now>) => {
+    Object.assign(now, to);
+    sweep();
+  };
+  return { log, change };
+}
+
+test.each([
+  ["memory", "STORE_MEMORY_QUOTA"],
+  ["disk", "STORE_DISK_QUOTA"],
+])("an exceeded %s quota is logged once, with its variable", (kind, variable) => {
+  const { log, change } = open();
+  change({ [kind]: 100 });
+  change({ [kind]: 101 });
+  change({ ms: 60_000 });
+  expect(log.error.mock.calls).toEqual([
+    [{ usedBytes: 101, quotaBytes: 100 }, expect.stringContaining(variable)],
+  ]);
+  change({ [kind]: 7 });
+  expect(log.info.mock.calls).toEqual([
+    [{ usedBytes: 7, quotaBytes: 100 }, `the store is within its ${kind} quota again`],
+  ]);
+});
+
+test("a store that hovers at its quota does not flood the log", () => {
+  const { log, change } = open();
+  for (let ms = 0; ms < 10_000; ms += 100) change({ ms, disk: ms % 200 === 0 ? 101 : 99 });
+  expect(log.error).toHaveBeenCalledOnce();
+  expect(log.info).not.toHaveBeenCalled();
+});
