@@ -8,6 +8,7 @@
 import { keysNeeded } from "../../../node/src/config/rpcUrls.ts";
 import { parseAppCompose } from "../release/composeHash.ts";
 import { type Address, type Deployment, fileNames } from "./deployment.ts";
+import { chooseMachineSize } from "./machineSize.ts";
 
 type Deployed = Pick<Deployment, "chainId" | "kms" | "values"> & { readonly contract: Address };
 
@@ -68,15 +69,18 @@ done`;
 }
 
 function vmmScript(deployment: Deployed): string {
+  const { memory, disk } = chooseMachineSize(deployment.values);
   return `#!/bin/sh
 # Starts a member's CVM on a dstack host of your own: sh vmm.sh node1
 # vmm-cli.py is dstack's, vmm/src/vmm-cli.py; DSTACK_VMM_URL is where the host's VMM answers.
+# CVM_MEMORY and CVM_DISK choose another size.
 ${memberCheck(deployment)}
 exec vmm-cli.py deploy --name "$1" --app-id ${deployment.contract.slice(2)} \\
   --compose ${fileNames.appCompose} --env-file "$1.env" \\
   --image "\${OS_IMAGE:?an image of the host: vmm-cli.py lsimage}" \\
   --kms-url "\${KMS_URL:?the URL of dstack's KMS}" \\
-  --gateway-url "\${GATEWAY_URL:?the URL of its gateway}" --vcpu 2 --memory 4G --disk 20G
+  --gateway-url "\${GATEWAY_URL:?the URL of its gateway}" \\
+  --vcpu 2 --memory "\${CVM_MEMORY:-${memory}G}" --disk "\${CVM_DISK:-${disk}G}"
 `;
 }
 

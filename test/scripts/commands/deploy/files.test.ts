@@ -95,6 +95,18 @@ test("a host of one's own gets the file as it is, and the contract as app id", a
   await expect(callsOf(folder, "vmm.sh")).rejects.toThrow(/OS_IMAGE: an image of the host/);
 });
 
+test("the CVM is large enough for the limits, unless variables choose its size", async () => {
+  const values = { NODE_MEMORY_LIMIT: "8GiB", STORE_DISK_QUOTA: "100GB" };
+  const folder = await written(31_337, { values });
+  const env = { OS_IMAGE: "dstack-0.5.8", KMS_URL: "https://kms", GATEWAY_URL: "https://gate" };
+  expect(await callsOf(folder, "vmm.sh", env)).toEqual([
+    expect.stringMatching(/ --memory 9G --disk 377G$/),
+  ]);
+  expect(await callsOf(folder, "vmm.sh", { ...env, CVM_MEMORY: "2G", CVM_DISK: "45G" })).toEqual([
+    expect.stringMatching(/ --memory 2G --disk 45G$/),
+  ]);
+});
+
 test.each(["vmm.sh", "phala.sh"])("%s names what a member's file lacks", async (script) => {
   const none = await written(8_453, { gateway: null });
   await expect(callsOf(none, script)).rejects.toThrow(/error: node1.env: ENDPOINT is not set/);
