@@ -1,7 +1,7 @@
 /** A gRPC call with several messages: a watch, a lease that is kept alive, a snapshot. */
 import { decode, encodeView } from "../../commands/etcd/wire.ts";
 import { codes } from "../http2/frames.ts";
-import { listen, pause, reset, resume, type Stream } from "../http2/stream.ts";
+import { listen, pause, reset, resume, type Stream, waitingBytesOf } from "../http2/stream.ts";
 import { canceled, countCall } from "./callMetrics.ts";
 import { LazySignal } from "./callSignal.ts";
 import { type Failure, failureOf } from "./context.ts";
@@ -63,7 +63,12 @@ export function openStreamingCall(
     const call = { service, signal, caller, token, address };
     const outbox = createOutbox({
       address,
+      signal,
       cut: () => reset(stream, codes.internal),
+      progress() {
+        const waitingBytes = waitingBytesOf(stream);
+        return waitingBytes === 0 ? null : (long?.sentBytes() ?? 0) - waitingBytes;
+      },
       send,
       sendLong(response) {
         pause(stream);

@@ -11,6 +11,13 @@ import { observe } from "./observe.ts";
 import { snapshot } from "./snapshot.ts";
 import { watch } from "./watch.ts";
 
+export type Reservation = {
+  /** null if there is room now. @throws by its promise: EtcdError noAnswerRoom */
+  readonly turn: Promise<void> | null;
+  /** Takes effect once the answers that were given so far are sent. */
+  release(): void;
+};
+
 /** Takes the answers of one call. */
 export type Answers<Response> = {
   /** @returns false once the client lags; then wait for `drained` */
@@ -21,6 +28,8 @@ export type Answers<Response> = {
    * @param heldBytes the memory that the answer holds until then
    */
   sendLong?(response: Response, heldBytes: number): void;
+  /** Asks for the memory of answers that are too large to build for every client at once. */
+  reserve?(bytes: number): Reservation;
   /** Ends the call. Without an error, it succeeded. */
   end(error?: unknown): void;
 };

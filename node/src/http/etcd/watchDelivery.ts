@@ -5,7 +5,7 @@ import { create } from "../../commands/etcd/message.ts";
 import { watchResponse } from "../../commands/etcd/schema.ts";
 import { clientWork } from "../../runtime/lib/clientWork.ts";
 import type { Keyspace } from "../../store/keyspace.ts";
-import type { Steps } from "../../store/steps.ts";
+import { type Steps, waitFor } from "../../store/steps.ts";
 import { type Moment, whileKept } from "../../store/store.ts";
 import { headerOf } from "./context.ts";
 import { fragmentsOf } from "./fragments.ts";
@@ -13,8 +13,10 @@ import { changesAtOnce, eventsFor, type Found, isLong } from "./watchEvents.ts";
 import { reportProgress } from "./watchProgress.ts";
 import { cancel, isEnded, readFor, type Watch, type WatchStream } from "./watchStream.ts";
 
-/** What an event counts for in `sendBacklog` before it is encoded. Its key and value are the store's own, or in a file. */
-const heldEventBytes = 32;
+/** The memory for an event before it is encoded. Its key and value are the store's own, or in a file. */
+const heldEventBytes = 256;
+/** One revision may change a million keys. With more events than this, a watch waits for room to build them. */
+const unreservedEventsMax = 2_000;
 /** Encoding this many bytes takes as long as reading a change. */
 const bytesPerChange = 200;
 /** Sending a response takes as long as reading this many changes. */
@@ -76,14 +78,43 @@ function* deliver(stream: WatchStream, watch: Watch, data: Keyspace, at: Moment)
     cancel(stream, watch, at, errors.compacted[0], at.compacted);
     return changesPerResponse;
   }
-  const found = yield* eventsFor({ options, intervals, seen }, { data, revision, matched });
+  const { answers } = stream;
+  const [cursor, history] = [
+    { options, intervals, seen },
+    { data, revision, matched },
+  ];
+  const builtMax = answers.reserve === undefined ? Number.POSITIVE_INFINITY : unreservedEventsMax;
+  let found = yield* eventsFor(cursor, { ...history, builtMax });
   if (found === null) return 1;
+  const reservation =
+    found.count > builtMax ? answers.reserve?.(found.count * heldEventBytes) : undefined;
+  try {
+    if (reservation !== undefined) {
+      found = null;
+      if (reservation.turn !== null) yield* waitFor(reservation.turn);
+      found = isEnded(stream) ? null : yield* eventsFor(cursor, history);
+      if (found === null) return 1;
+    }
+    return yield* sendFound(stream, watch, found, { data, at, seen });
+  } finally {
+    reservation?.release();
+  }
+}
+
+type Reading = { readonly data: Keyspace; readonly at: Moment; readonly seen: number };
+
+function* sendFound(
+  stream: WatchStream,
+  watch: Watch,
+  found: Found,
+  { data, at, seen }: Reading,
+): Steps<number> {
   if (!isLong(found)) {
     const values = readValues(found.events.flatMap(({ kv, prev_kv }) => [kv, prev_kv]));
     if ((yield* whileKept(values, { store: { data }, at: { data: seen } })) === null) return 1;
   }
   sendEvents(stream, watch, found, at);
-  feed.advance(watch, found.upTo);
+  stream.feed.advance(watch, found.upTo);
   return changesPerResponse + found.looked + found.bytes / bytesPerChange;
 }
 
@@ -97,7 +128,8 @@ function sendEvents(stream: WatchStream, watch: Watch, found: Found, at: Moment)
     const response = create(watchResponse, { header, watch_id: watch.id, ...fragment });
     if (isLong(found) && answers.sendLong !== undefined) {
       stream.isLagging = true;
-      answers.sendLong(response, fragment.events.length * heldEventBytes);
+      const isReserved = events.length > unreservedEventsMax;
+      answers.sendLong(response, isReserved ? 0 : fragment.events.length * heldEventBytes);
     } else stream.isLagging = !answers.send(response);
   }
 }

@@ -36,11 +36,15 @@ export type History = {
   readonly revision: number;
   /** The watch's own changes after `seen`, if they are known. Otherwise all changes are read. */
   readonly matched?: readonly Version[] | null;
+  /** Further events are only counted. Without it, all are built. */
+  readonly builtMax?: number;
 };
 
 /** The next events of a watch. */
 export type Found = {
   readonly events: readonly Event[];
+  /** More than the length of `events` if there are over `builtMax`. These events must not be sent then. */
+  readonly count: number;
   /** The size of their keys and values. */
   readonly bytes: number;
   /** The revision up to which they are complete. */
@@ -52,18 +56,19 @@ export type Found = {
 /** @returns null if changes after `seen` were compacted meanwhile */
 export function* eventsFor(
   { options, intervals, seen }: Cursor,
-  { data, revision, matched }: History,
+  { data, revision, matched, builtMax = Number.POSITIVE_INFINITY }: History,
 ): Steps<Found | null> {
   if (!isKept(data, seen)) return null;
   const events: Event[] = [];
+  let count = 0;
   let looked = 0;
   let bytes = 0;
   let upTo = seen;
   for (const version of matched ?? changesAfter(data, seen)) {
     if (version.modRevision > revision) break;
     looked += 1;
-    const isFull = events.length >= eventsMax || bytes > eventBytesMax || looked > changesMax;
-    if (isFull && version.modRevision > upTo) return { events, bytes, upTo, looked };
+    const isFull = count >= eventsMax || bytes > eventBytesMax || looked > changesMax;
+    if (isFull && version.modRevision > upTo) return { events, count, bytes, upTo, looked };
     if (looked % changesAtOnce === 0) {
       yield;
       if (!isKept(data, seen)) return null;
@@ -71,12 +76,14 @@ export function* eventsFor(
     upTo = version.modRevision;
     const filter = version.version === 0 ? "NODELETE" : "NOPUT";
     if (!isAmong(version.key, intervals) || options.filters.includes(filter)) continue;
+    count += 1;
+    if (count > builtMax) continue;
     const previous = options.prev_kv ? versionAt(data, version.key, upTo - 1) : null;
     const found = eventOf(version, previous);
     bytes += sizeOf(found);
     events.push(found);
   }
-  return { events, bytes, upTo: Math.max(upTo, revision), looked };
+  return { events, count, bytes, upTo: Math.max(upTo, revision), looked };
 }
 
 function eventOf(version: Version, previous: Version | null): Event {

@@ -1,0 +1,94 @@
+import { expect, onTestFinished, test } from "vitest";
+import { type WatchResponse, watchRequest } from "../../../../node/src/commands/etcd/schema.ts";
+import { createAnswerRoom } from "../../../../node/src/http/etcd/answerRoom.ts";
+import { fromJson } from "../../../../node/src/http/etcd/json.ts";
+import { createOutbox } from "../../../../node/src/http/etcd/outbox.ts";
+import { watch } from "../../../../node/src/http/etcd/watch.ts";
+import { loneStore } from "../../../support/loneStore.ts";
+import { fixture } from "../fixture.ts";
+import { base64, client, patience } from "./client.ts";
+
+const keyCount = 2_500;
+const range = { key: base64("k"), range_end: base64("l") };
+
+/** A store whose keys are all deleted in one revision, and room for one watch's events of it. */
+async function open(takeMs: number) {
+  const store = loneStore();
+  const { service } = fixture({ store });
+  const { ask } = client({ store });
+  const room = createAnswerRoom({ bytesMax: 1, waitingMax: 10, takeMs });
+  for (let from = 0; from < keyCount; from += 100) {
+    const keys = Array.from({ length: 100 }, (_, at) => base64(`k${from + at}`));
+    await ask("etcdserverpb.KV/Txn", { success: keys.map((key) => ({ request_put: { key } })) });
+  }
+
+  /** A client that takes a long response only when told to. */
+  function connect() {
+    const ending = new AbortController();
+    const { signal } = ending;
+    const taken = Promise.withResolvers<void>();
+    const state = { eventCounts: [] as number[], isWaiting: false, isCut: false };
+    const leave = () => {
+      ending.abort();
+      taken.resolve();
+    };
+    onTestFinished(leave);
+    const outbox = createOutbox(
+      {
+        address: "",
+        signal,
+        send: () => true,
+        sendLong(response) {
+          state.eventCounts.push((response as WatchResponse).events.length);
+          return taken.promise;
+        },
+        progress: () => (state.eventCounts.length === 0 ? null : 0),
+        cut() {
+          state.isCut = true;
+          leave();
+        },
+        drained: () => conversation.drained(),
+      },
+      room,
+    );
+    const reserve: typeof outbox.reserve = (bytes) => {
+      const reservation = outbox.reserve(bytes);
+      state.isWaiting = reservation.turn !== null;
+      return reservation;
+    };
+    const call = { service, signal, caller: null, address: "" };
+    const conversation = watch(call, { ...outbox, reserve, end: () => undefined });
+    conversation.receive(fromJson(watchRequest, { create_request: { ...range, prev_kv: true } }));
+    return { state, take: () => taken.resolve(), leave };
+  }
+
+  const clients = [connect(), connect(), connect()] as const;
+  await ask("etcdserverpb.KV/DeleteRange", range);
+  return clients;
+}
+
+test("watches build the events of a large revision one after another", async () => {
+  const [first, second, third] = await open(2 ** 30);
+  await expect
+    .poll(() => [first.state, second.state, third.state], patience)
+    .toMatchObject([
+      { eventCounts: [keyCount] },
+      { eventCounts: [], isWaiting: true },
+      { eventCounts: [], isWaiting: true },
+    ]);
+  second.leave();
+  first.take();
+  await expect.poll(() => third.state.eventCounts, patience).toEqual([keyCount]);
+  expect(second.state.eventCounts).toEqual([]);
+});
+
+test("a client that reads nothing is cut off only while others wait", async () => {
+  const clients = await open(20);
+  await expect
+    .poll(() => clients.map(({ state }) => state), patience)
+    .toMatchObject([
+      { eventCounts: [keyCount], isCut: true },
+      { eventCounts: [keyCount], isCut: true },
+      { eventCounts: [keyCount], isCut: false },
+    ]);
+});
