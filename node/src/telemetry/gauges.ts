@@ -1,5 +1,6 @@
 /** Metrics about the node's part in the cluster, and about its calls in progress. */
 
+import { clusterVersionIn } from "../commands/clusterVersion.ts";
 import { alarmedIn } from "../commands/etcd/alarms.ts";
 import { findBlockingDisks } from "../consensus/leadership/damagedDisks.ts";
 import { largestOffsetMs } from "../runtime/clock/clusterClock.ts";
@@ -70,6 +71,7 @@ function watchStore({ gauge }: Metrics, nodeState: NodeState): void {
   gauge("store_memory_quota_bytes", () => size()?.memory.quotaBytes ?? null);
   gauge("store_disk_bytes", () => size()?.disk.held ?? null);
   gauge("store_disk_quota_bytes", () => size()?.disk.quotaBytes ?? null);
+  gauge("version", () => nodeState.member?.replicated.read(clusterVersionIn) ?? null);
   gauge("store_full", () => (nodeState.member === null ? null : Number(size()?.isFull)));
   gauge("store_files_bytes", () => nodeState.member?.files.usage().bytes ?? null);
   gauge("values_unavailable", () => nodeState.member?.files.usage().unavailableValues ?? null);
