@@ -23,6 +23,8 @@ export type Quotas = {
   readonly memoryBytes: number;
   /** Limits the live values in files. Infinite if the disk's capacity is unknown. */
   readonly diskBytes: number;
+  /** For the entries that are kept for members that lag. A few times as much may gather during a snapshot. */
+  readonly logBytes: number;
   /** The limit that the memory quota follows: the container's or the machine's. */
   readonly memoryLimitBytes: number;
   readonly warnings: readonly string[];
@@ -37,7 +39,9 @@ const peakFactor = 3.4;
 /** A node with too little memory still takes some writes. */
 const quotaBytesMin = 32 * mebibyte;
 /** Below this limit even the smallest quota is not safe. */
-export const memoryLimitBytesMin = 640 * mebibyte;
+export const memoryLimitBytesMin = 1_024 * mebibyte;
+/** The heap may take half of the memory, and buffers that were freed stay with the process. So small nodes keep less log. */
+const logBytes = { least: 8 * mebibyte, most: 64 * mebibyte, from: 768 * mebibyte, share: 1 / 16 };
 /** Files may take twice the live data, and a member that lags fetches a second set. */
 const shareOfDisk = 1 / 4;
 
@@ -72,6 +76,7 @@ export function chooseQuotas(
   return {
     memoryBytes: config.storeMemoryQuotaBytes ?? safeMemoryQuota(memoryLimitBytes, heapLimitBytes),
     diskBytes: diskQuotaBytes,
+    logBytes: chooseLogBytes(memoryLimitBytes),
     memoryLimitBytes,
     warnings,
   };
@@ -98,6 +103,11 @@ export function memoryQuotaProblem(
 function safeMemoryQuota(memoryLimitBytes: number, heapLimitBytes: number): number {
   const byMemory = Math.floor((memoryLimitBytes - reservedBytes) / peakFactor);
   return Math.min(shareOf(heapLimitBytes), Math.max(byMemory, quotaBytesMin));
+}
+
+function chooseLogBytes(memoryLimitBytes: number): number {
+  const { least, most, from, share } = logBytes;
+  return Math.min(most, Math.max(least, Math.floor((memoryLimitBytes - from) * share)));
 }
 
 function shareOf(heapLimitBytes: number): number {

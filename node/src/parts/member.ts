@@ -33,6 +33,7 @@ export async function becomeMember(
   const { wallet } = enclave;
   const setup: Setup = {
     ...protocolSettings(config),
+    retainedBytesMax: parts.quotas.logBytes,
     self: { member: wallet.address, bootKey: identity.bootKey },
     contractVersion: chain.contractVersion,
     digest: sha256Chain,

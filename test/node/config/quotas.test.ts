@@ -36,6 +36,15 @@ test("the disk quota is a quarter of the file system, and unlimited if that has 
   expect(quotasOf({ diskBytes: 0 }).diskBytes).toBe(Number.POSITIVE_INFINITY);
 });
 
+test.each([
+  [512, 8],
+  [1_024, 16],
+  [1_536, 48],
+  [4_096, 64],
+])("a node with %d MiB keeps %d MiB of log for members that lag", (limit, kept) => {
+  expect(quotasOf({ containerBytes: limit * mebibyte }).logBytes).toBe(kept * mebibyte);
+});
+
 test("configured quotas replace the defaults", () => {
   const quotas = quotasOf({}, { STORE_MEMORY_QUOTA: "100MiB", STORE_DISK_QUOTA: "2g" });
   expect(quotas).toMatchObject({ memoryBytes: 100 * mebibyte, diskBytes: 2 * gibibyte });
@@ -52,7 +61,7 @@ test("an unsafe memory quota is refused with the reason, and the size that it na
 
 test("too little memory, and a disk quota that may not fit, give warnings", () => {
   expect(quotasOf({ containerBytes: 512 * mebibyte }).warnings).toEqual([
-    expect.stringContaining("at least 640MiB"),
+    expect.stringContaining("at least 1024MiB"),
   ]);
   expect(quotasOf({}, { STORE_DISK_QUOTA: "6GB" })).toMatchObject({
     diskBytes: 6e9,

@@ -54,21 +54,20 @@ export function onStateCaptured(replica: Replica, { index, state }: StateCapture
 }
 
 /** Maximum size of the entries kept from before a snapshot, for followers that lag a little. */
-const retainedBytesMax = 64 * 1_024 * 1_024;
+function retainedBytesOf({ retainedBytesMax = 64 * 1_024 * 1_024 }: Replica["setup"]): number {
+  return retainedBytesMax;
+}
 
 function retainedAfter({ log, setup }: Replica, index: number): number {
   let after = index;
   let bytes = 0;
   while (after > Math.max(log.before.index, index - setup.retainedEntries)) {
     bytes += entryAt(log, after)?.bytes.length ?? 0;
-    if (bytes > retainedBytesMax) break;
+    if (bytes > retainedBytesOf(setup)) break;
     after -= 1;
   }
   return after;
 }
-
-/** Maximum size of the entries kept from before a snapshot, for followers that were sent an earlier one. */
-const neededBytesMax = 128 * 1_024 * 1_024;
 
 /**
  * Entries after a snapshot are kept until the follower that was sent it has caught up, or else it would need another
@@ -76,6 +75,7 @@ const neededBytesMax = 128 * 1_024 * 1_024;
  */
 function oldestNeeded(replica: Replica, index: number): number {
   const { log, nowMs, setup } = replica;
+  const neededBytesMax = 2 * retainedBytesOf(setup);
   const needed = [...(leadingOf(replica)?.progress.values() ?? [])]
     .filter(({ keptUntilMs, ackedMs }) => {
       return nowMs < keptUntilMs && nowMs - ackedMs < setup.suspectAfterMs;

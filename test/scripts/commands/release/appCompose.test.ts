@@ -153,7 +153,7 @@ test("quotas and the container's memory limit go into the measured text", () => 
 });
 
 test.each([
-  [{ NODE_MEMORY_LIMIT: "2048" }, "NODE_MEMORY_LIMIT: expected a size of at least 640MiB"],
+  [{ NODE_MEMORY_LIMIT: "2048" }, "NODE_MEMORY_LIMIT: expected a size of at least 1024MiB"],
   [{ NODE_MEMORY_LIMIT: "much" }, "NODE_MEMORY_LIMIT: expected a size"],
   [{ NODE_MEMORY_LIMIT: "2g", STORE_MEMORY_QUOTA: "1g" }, "expected at most 448MiB, got 1024MiB"],
 ])("memory settings with which no node would run are refused: %j", (values, problem) => {
