@@ -1,5 +1,6 @@
 /** Clients made only for etcd: the npm package etcd3, and etcdctl where it is installed. */
 import { execFile, spawn } from "node:child_process";
+import { setTimeout as delay } from "node:timers/promises";
 import { promisify } from "node:util";
 import { Etcd3 } from "etcd3";
 import { afterAll, expect, test } from "vitest";
@@ -160,6 +161,19 @@ test("after the leader restarts, it answers from no earlier state, and a long le
   await cluster.waitUntilServing(patienceMs);
   expect(await remaining()).toBeLessThan(lease.TTL - 2);
   await post(leader, "lease/revoke", lease);
+});
+
+test("a lease does not run out while the members are paused", async () => {
+  const lease = { ID: 15, TTL: 15 };
+  const signalAll = (signal: "SIGSTOP" | "SIGCONT") =>
+    Promise.all(cluster.nodes.map((_, position) => cluster.kill(position, signal)));
+  await post(await leaderPosition(cluster), "lease/grant", lease);
+  await signalAll("SIGSTOP");
+  await delay(lease.TTL * 1_000);
+  await signalAll("SIGCONT");
+  const readTtl = async () => (await post<{ TTL?: string }>(0, "lease/timetolive", lease))?.TTL;
+  await expect.poll(async () => Number(await readTtl()), patience).toBeGreaterThan(0);
+  await post(0, "lease/revoke", lease);
 });
 
 const execute = promisify(execFile);
