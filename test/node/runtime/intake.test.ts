@@ -43,14 +43,19 @@ test("a lone command goes at once", () => {
   expect(taken(leader)).toBe(0);
 });
 
-test("5.11 an overloaded leader holds commands back, but not reads", () => {
+test("5.11 an overloaded leader takes two batches a second, and all reads", () => {
   const { log, intake, propose, taken } = open();
+  const at = (nowMs: number) => ({ ...leader, nowMs });
   log.isOverloaded = true;
+  propose(1);
+  expect(taken(at(0))).toBe(1);
   propose(3);
   intake.read(9);
-  expect(intake.takeCalls(leader)).toEqual([{ kind: "read", tickets: [9] }]);
+  expect(intake.takeCalls(at(499))).toEqual([{ kind: "read", tickets: [9] }]);
+  expect(taken(at(500))).toBe(3);
+  propose(2);
   log.isOverloaded = false;
-  expect(taken(leader)).toBe(3);
+  expect(taken(at(501))).toBe(2);
 });
 
 test("commands wait while more are under way than wait", () => {
