@@ -33,6 +33,9 @@ export const replacedExitCode = 75;
  */
 const nodeFlags = ["--max-semi-space-size=32", "--no-incremental-marking-task"];
 
+/** As in the node's image: large buffers go back to the system when they are freed. */
+const mallocEnvironment = { GLIBC_TUNABLES: "glibc.malloc.mmap_threshold=262144" };
+
 const healthTimeoutMs = 2_000;
 const problemSchema = z.object({ detail: z.string() });
 
@@ -42,6 +45,7 @@ export function nodeService(programs: Programs, layout: Layout, options: NodeOpt
   const { http, peer } = nodePortsOf(basePort, number);
   const env = {
     ...compileCacheEnvironment,
+    ...mallocEnvironment,
     ...trustEnvironment(basePort, options.socketDir),
     // Requests to a local chain are free, so nodes poll it more often.
     CHAIN_POLL_MS: "500",
