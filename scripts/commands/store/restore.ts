@@ -51,7 +51,9 @@ export async function restoreKeys(
       done += lot.length;
     }
   } catch (error) {
-    const rest = "the same command again goes on from there";
+    const isFull = (error as Error).message.includes("database space exceeded");
+    const first = isFull ? "raise the quota that the nodes' logs name, and " : "";
+    const rest = `${first}the same command again goes on from there`;
     const far = `${done} of ${saved.length} keys are done: ${rest}`;
     throw new RestoreError(`${(error as Error).message}; ${far}`, { cause: error });
   }
