@@ -43,19 +43,20 @@ test("a lone command goes at once", () => {
   expect(taken(leader)).toBe(0);
 });
 
-test("5.11 an overloaded leader takes two batches a second, and all reads", () => {
-  const { log, intake, propose, taken } = open();
+test("5.11 an overloaded leader takes 1 MB of commands a second, and all reads", () => {
+  const { log, intake, taken } = open();
   const at = (nowMs: number) => ({ ...leader, nowMs });
+  const proposeLarge = (ticket: number) => intake.propose(ticket, new Uint8Array(500_000));
   log.isOverloaded = true;
-  propose(1);
+  proposeLarge(1);
   expect(taken(at(0))).toBe(1);
-  propose(3);
+  proposeLarge(2);
   intake.read(9);
   expect(intake.takeCalls(at(499))).toEqual([{ kind: "read", tickets: [9] }]);
-  expect(taken(at(500))).toBe(3);
-  propose(2);
+  expect(taken(at(500))).toBe(1);
+  proposeLarge(3);
   log.isOverloaded = false;
-  expect(taken(at(501))).toBe(2);
+  expect(taken(at(501))).toBe(1);
 });
 
 test("commands wait while more are under way than wait", () => {
