@@ -6,12 +6,18 @@ import { range } from "../../../../node/src/commands/etcd/range.ts";
 import { rangeRequest } from "../../../../node/src/commands/etcd/schema.ts";
 import { bytesOf, noBytes, only } from "../../../../node/src/store/bytes.ts";
 import {
+  compactTo,
   deleteKeys,
   emptyKeyspace,
   type Keyspace,
   put,
 } from "../../../../node/src/store/keyspace.ts";
 import { finish, type Steps } from "../../../../node/src/store/steps.ts";
+import {
+  StoredVersion,
+  type ValueReader,
+  ValueUnavailableError,
+} from "../../../../node/src/store/storedValues.ts";
 
 const keyOf = (at: number) => bytesOf(`k${String(at).padStart(6, "0")}`);
 
@@ -109,4 +115,31 @@ test("a page and a count take a few steps however many keys follow, also at an o
   expect(finish(ask(data, page))).toMatchObject({ count: 29_990, more: true });
   expect(stepsOf(ask(data, { count_only: true }))).toBe(1);
   expect(finish(ask(data, { count_only: true })).count).toBe(29_850);
+});
+
+test.each([
+  ["kept", 2, "is damaged"],
+  ["compacted meanwhile", 3, "required revision has been compacted"],
+])("a range whose value cannot be read says why, if its revision is %s", (_, compacted, why) => {
+  const reader: ValueReader = {
+    read: ({ modRevision }) => {
+      throw new ValueUnavailableError(modRevision);
+    },
+    isCached: () => false,
+    load: async () => undefined,
+    hold: () => () => undefined,
+  };
+  const place = { file: { name: "", reader }, offset: 0, valueBytes: 1, valueHash: noBytes };
+  const data = emptyKeyspace({
+    accepts: () => true,
+    store: (version) => new StoredVersion(version, place),
+    drained: () => null,
+  });
+  for (const revision of [2, 3]) {
+    put(data, { key: keyOf(0), value: bytesOf("v"), lease: noBytes, salt: noBytes }, revision);
+  }
+  const steps = ask(data, { revision: 2 });
+  expect(steps.next().value).toBeInstanceOf(Promise);
+  compactTo(data, compacted, 10);
+  expect(() => steps.next()).toThrow(why);
 });
