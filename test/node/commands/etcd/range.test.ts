@@ -134,6 +134,7 @@ test.each([
     accepts: () => true,
     store: (version) => new StoredVersion(version, place),
     drained: () => null,
+    hold: reader.hold,
   });
   for (const revision of [2, 3]) {
     put(data, { key: keyOf(0), value: bytesOf("v"), lease: noBytes, salt: noBytes }, revision);
