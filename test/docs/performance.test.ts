@@ -1,18 +1,21 @@
-/** docs/performance.md shows the gas of calls as last measured by the contracts' tests. */
+/** If the first test fails, run `node scripts/build/performanceTables.ts`. */
 import { readFileSync } from "node:fs";
-import { join } from "node:path";
 import { expect, test } from "vitest";
+import { fillTables, pagePath } from "../../scripts/build/performanceTables.ts";
 
-const read = (path: string) => readFileSync(join(import.meta.dirname, "../..", path), "utf8");
+const page = readFileSync(pagePath, "utf8");
 
-test("the page on performance has the gas of every call as it was measured", () => {
-  const page = read("docs/performance.md");
-  const gas = JSON.parse(read("contracts/snapshots/gas.json")) as Readonly<Record<string, string>>;
-  // The gas of `register` differs slightly with the zeros in a signature, so the page has one figure for all sizes.
-  const shown = Object.entries(gas).filter(([name]) => !/^register, n = (7|21|100)$/.test(name));
-  const missing = shown.filter(
-    ([, units]) => !page.includes(Number(units).toLocaleString("en-US")),
-  );
-  expect(shown.length).toBeGreaterThan(40);
-  expect(missing).toEqual([]);
+test("the tables on the performance page equal those generated from the measurements", () => {
+  expect(fillTables(page)).toBe(page);
+});
+
+test("the generator restores tables that were edited by hand, and keeps the text around them", () => {
+  const edited = page.replace(/(<!-- generated: \S+ -->).*?(<!-- end -->)/gs, "$1\n| 1 |\n$2");
+  expect(edited).not.toBe(page);
+  expect(fillTables(edited)).toBe(page);
+});
+
+test("the generator refuses a page that lacks one of the tables", () => {
+  const shortened = page.replace("<!-- generated: recovery -->", "");
+  expect(() => fillTables(shortened)).toThrow('The page has no table "recovery".');
 });

@@ -1,0 +1,238 @@
+/**
+ * Generates the tables of docs/performance.md: `node scripts/build/performanceTables.ts`.
+ *
+ * The figures come from the reports of `bench` in docs/benchmarks, and from the gas that the contracts' tests measured.
+ * On the page, each table stands between the lines `<!-- generated: NAME -->` and `<!-- end -->`.
+ */
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+
+type Table = readonly (readonly string[])[];
+
+type Measurement = {
+  readonly subject: string;
+  readonly workload: string;
+  readonly connections: number;
+  readonly perSecond: number;
+  readonly latencyMs: { readonly p50: number; readonly p99: number };
+  readonly cpuMicros: { readonly all: number };
+};
+
+type FaultResult = {
+  readonly fault: string;
+  readonly subject: string;
+  readonly recoveries: readonly { readonly unavailableMs: number; readonly wholeMs: number }[];
+};
+
+type ScaleRow = {
+  readonly part: string;
+  readonly label: string;
+  readonly digits: number;
+  readonly goal: { readonly of: string; readonly is: string; readonly bound: number } | null;
+  readonly ours: number;
+  readonly etcd: number | null;
+  readonly isEtcdEstimated: boolean;
+  readonly ratio: number | null;
+  readonly isMet: boolean | null;
+};
+
+const root = join(import.meta.dirname, "../..");
+export const pagePath = join(root, "docs/performance.md");
+
+const tables: Readonly<Record<string, () => Table>> = {
+  calls: callsTable,
+  ratios: ratiosTable,
+  recovery: recoveryTable,
+  scale: scaleTable,
+  large: largeStoreTable,
+  "membership-gas": membershipGasTable,
+  "other-gas": otherGasTable,
+};
+
+/** @returns the page with each of its tables generated again */
+export function fillTables(page: string): string {
+  return Object.entries(tables).reduce((text, [name, makeTable]) => {
+    const marker = `<!-- generated: ${name} -->`;
+    const start = text.indexOf(marker);
+    const end = text.indexOf("<!-- end -->", start);
+    if (start === -1 || end === -1) {
+      throw new Error(`The page has no table "${name}". Add the lines ${marker} and <!-- end -->.`);
+    }
+    return `${text.slice(0, start)}${marker}\n\n${formatTable(makeTable())}\n\n${text.slice(end)}`;
+  }, page);
+}
+
+function callsTable(): Table {
+  const rows = readPairs("calls")
+    .filter(({ ours }) => ours.connections === 64 && ours.workload !== "lease")
+    .flatMap(({ ours, etcd }) => [ours, etcd])
+    .map((each) => [
+      `\`${each.workload}\``,
+      each.subject,
+      ...listFigures(each).map((figure) => formatNumber(figure)),
+    ]);
+  return [["load", "system", "requests/s", "p50, ms", "p99, ms", "CPU, µs"], ...rows];
+}
+
+function ratiosTable(): Table {
+  const makeRows = (report: string, suffix: string) =>
+    readPairs(report).map(({ ours, etcd }) => [
+      `\`${ours.workload}\`${suffix}`,
+      String(ours.connections),
+      ...listFigures(ours).map((figure, index) =>
+        formatNumber(figure / (listFigures(etcd)[index] ?? Number.NaN), 2),
+      ),
+    ]);
+  return [
+    ["load", "connections", "requests/s", "p50", "p99", "CPU"],
+    ...makeRows("calls", ""),
+    ...makeRows("calls-tls", " with TLS"),
+  ];
+}
+
+/** Pairs each measurement of this cluster with that of etcd under the same load. */
+function readPairs(report: string): readonly { ours: Measurement; etcd: Measurement }[] {
+  const { measurements } = readReport<{ measurements: readonly Measurement[] }>(report);
+  return measurements
+    .filter(({ subject }) => subject !== "etcd")
+    .map((ours) => {
+      const etcd = measurements.find(
+        ({ subject, workload, connections }) =>
+          subject === "etcd" && workload === ours.workload && connections === ours.connections,
+      );
+      if (etcd === undefined) {
+        throw new Error(`${report}.json has no figures for etcd. Run bench with --vs-etcd.`);
+      }
+      return { ours, etcd };
+    });
+}
+
+function listFigures({ perSecond, latencyMs, cpuMicros }: Measurement): readonly number[] {
+  return [perSecond, latencyMs.p50, latencyMs.p99, cpuMicros.all];
+}
+
+function recoveryTable(): Table {
+  const { recovery } = readReport<{ recovery: { measured: readonly FaultResult[] } }>("recovery");
+  const rows = recovery.measured.map(({ fault, subject, recoveries }) => {
+    const unavailable = recoveries.map(({ unavailableMs }) => unavailableMs);
+    const figures = [
+      Math.min(...unavailable),
+      median(unavailable),
+      Math.max(...unavailable),
+      median(recoveries.map(({ wholeMs }) => wholeMs)),
+    ];
+    return [fault, subject, ...figures.map((figure) => formatNumber(figure))];
+  });
+  const head = [
+    "fault",
+    "system",
+    "unavailable, ms: min",
+    "median",
+    "max",
+    "recovered, ms: median",
+  ];
+  return [head, ...rows];
+}
+
+function scaleTable(): Table {
+  const rows = readScaleRows()
+    .filter(({ part }) => part !== "large")
+    .map((row) => {
+      const about = row.isEtcdEstimated ? "~" : "";
+      return [
+        `\`${row.part}\``,
+        row.label,
+        formatNumber(row.ours, row.digits),
+        about + formatNumber(row.etcd ?? Number.NaN, row.digits),
+        about + formatNumber(row.ratio ?? Number.NaN, 2),
+        describeGoal(row),
+      ];
+    });
+  return [["part", "figure", "dstack-cluster", "etcd", "ratio", "goal"], ...rows];
+}
+
+function describeGoal({ goal, isMet }: ScaleRow): string {
+  if (goal === null) return "none";
+  return `${goal.of} ${goal.is} ${goal.bound}: ${isMet ? "met" : "missed"}`;
+}
+
+function largeStoreTable(): Table {
+  const rows = readScaleRows()
+    .filter(({ part }) => part === "large")
+    .map(({ label, ours, digits }) => [label, formatNumber(ours, digits)]);
+  return [["figure", "dstack-cluster"], ...rows];
+}
+
+function readScaleRows(): readonly ScaleRow[] {
+  return readReport<{ scale: { rows: readonly ScaleRow[] } }>("scale").scale.rows;
+}
+
+/** In the snapshot, calls of the membership contract have names such as "admit, n = 3". */
+const membersSuffix = /, n = \d+$/;
+
+function membershipGasTable(): Table {
+  const gas = readGas();
+  const sizes = [3, 7, 21, 100];
+  const names = Object.keys(gas).filter((name) => membersSuffix.test(name));
+  const calls = new Set(names.map((name) => name.replace(membersSuffix, "")));
+  const rows = [...calls].map((call) => [
+    call.replace(/^\w+/, "`$&`"),
+    ...sizes.map((size) => formatNumber(Number(gas[`${call}, n = ${size}`]))),
+  ]);
+  return [["call", ...sizes.map((size) => `${size} members`)], ...rows];
+}
+
+/** The other calls, by their names in the snapshot. */
+const otherCalls: Readonly<Record<string, string>> = {
+  createJob: "`JobBook`: `createJob`",
+  "settle, 3 signers": "`JobBook`: `settle`, with three signers",
+  "settle, 3 signers, with a fee for stakes": "`JobBook`: `settle`, when stakers get a fee",
+  claim: "`JobBook`: `claim`",
+  deploy: "`DeploymentBook`: `deploy`, with a short specification",
+  setReplicas: "`DeploymentBook`: `setReplicas`",
+  "remove a deployment": "`DeploymentBook`: `remove`",
+  "stake, the first time": "governance: stake for the first time",
+  "propose one action": "governance: propose one action",
+  "vote on a proposal": "governance: vote, in the most expensive case",
+  "claim a reward for a stake": "governance: claim a reward",
+  "unstake, with what has cooled down": "governance: unstake, and withdraw what has cooled down",
+};
+
+function otherGasTable(): Table {
+  const gas = readGas();
+  const unknown = Object.keys(gas).find((name) => !membersSuffix.test(name) && !otherCalls[name]);
+  if (unknown !== undefined) {
+    throw new Error(`The call "${unknown}" in gas.json has no label. Add one to otherCalls.`);
+  }
+  const rows = Object.entries(otherCalls).map(([name, label]) => [
+    label,
+    formatNumber(Number(gas[name])),
+  ]);
+  return [["call", "gas"], ...rows];
+}
+
+function readGas(): Readonly<Record<string, string>> {
+  return JSON.parse(readFileSync(join(root, "contracts/snapshots/gas.json"), "utf8"));
+}
+
+function readReport<Report>(name: string): Report {
+  return JSON.parse(readFileSync(join(root, `docs/benchmarks/${name}.json`), "utf8"));
+}
+
+function median(values: readonly number[]): number {
+  return values.toSorted((a, b) => a - b)[Math.floor(values.length / 2)] ?? Number.NaN;
+}
+
+function formatNumber(value: number, digits = 0): string {
+  if (!Number.isFinite(value)) throw new Error("A figure is missing. Use a complete report.");
+  return value.toLocaleString("en-US", {
+    minimumFractionDigits: digits,
+    maximumFractionDigits: digits,
+  });
+}
+
+function formatTable([head = [], ...rows]: Table): string {
+  return [head, head.map(() => "---"), ...rows].map((row) => `| ${row.join(" | ")} |`).join("\n");
+}
+
+if (import.meta.main) writeFileSync(pagePath, fillTables(readFileSync(pagePath, "utf8")));
