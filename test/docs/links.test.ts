@@ -12,10 +12,25 @@ test("every link between the project's files leads to a file, and to a heading i
   expect(pages.flatMap(brokenLinks)).toEqual([]);
 });
 
+test("the npm package includes every file that the README links to", () => {
+  const { files }: { files: readonly string[] } = JSON.parse(readFileSync("package.json", "utf8"));
+  // npm always packs these two files.
+  const packed = [...files, "README.md", "LICENSE"];
+  const linked = listLocalLinks("README.md").map((target) => target.split("#")[0] || "README.md");
+  const isPacked = (file: string) =>
+    packed.some((path) => file === path || file.startsWith(`${path}/`));
+  expect(linked.length).toBeGreaterThan(20);
+  expect(linked.filter((file) => !isPacked(file))).toEqual([]);
+});
+
 function brokenLinks(page: string): readonly string[] {
+  const broken = listLocalLinks(page).filter((target) => !leadsSomewhere(page, target));
+  return broken.map((target) => `${page}: ${target}`);
+}
+
+function listLocalLinks(page: string): readonly string[] {
   const targets = [...proseOf(page).matchAll(/\]\(([^)\s]+)\)/g)].map(([, target = ""]) => target);
-  const own = targets.filter((target) => !/^\w+:/.test(target));
-  return own.filter((target) => !leadsSomewhere(page, target)).map((each) => `${page}: ${each}`);
+  return targets.filter((target) => !/^\w+:/.test(target));
 }
 
 function leadsSomewhere(page: string, target: string): boolean {
