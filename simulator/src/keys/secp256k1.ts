@@ -1,7 +1,8 @@
 /** Signatures of the key chain: raw keccak256 digests, no Ethereum prefix, recoverable. */
 import { secp256k1 } from "@noble/curves/secp256k1";
 import { keccak_256 } from "@noble/hashes/sha3";
-import { bytesToHex, concatBytes, utf8ToBytes } from "@noble/hashes/utils";
+import { bytesToHex, concatBytes } from "@noble/hashes/utils";
+import * as Address from "ox/Address";
 
 // A small table of multiples, for the same reason as in `p256.ts`.
 secp256k1.Point.BASE.precompute(4);
@@ -23,9 +24,5 @@ export function signRecoverable(message: Uint8Array, secret: Uint8Array): Uint8A
 /** The EIP-55 spelling of the account that `secret` controls. */
 export function accountAddress(secret: Uint8Array): string {
   const uncompressed = secp256k1.getPublicKey(secret, false);
-  const address = bytesToHex(keccak_256(uncompressed.subarray(1)).subarray(12));
-  const digest = bytesToHex(keccak_256(utf8ToBytes(address)));
-  const isUpper = (position: number): boolean => Number.parseInt(digest[position] ?? "0", 16) >= 8;
-  const spelled = [...address].map((digit, i) => (isUpper(i) ? digit.toUpperCase() : digit));
-  return `0x${spelled.join("")}`;
+  return Address.checksum(`0x${bytesToHex(keccak_256(uncompressed.subarray(1)).subarray(12))}`);
 }

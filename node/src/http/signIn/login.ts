@@ -6,11 +6,11 @@
  *
  * Safety assumes: for a wallet that is a contract, a quorum of this node's endpoints tells the truth.
  *
- * @see EIP-4361 (Sign-In with Ethereum), EIP-55 (the address's capitals)
+ * @see EIP-4361 (Sign-In with Ethereum), EIP-55 (the address's checksum)
  */
 
-import { keccak_256 } from "@noble/hashes/sha3";
-import { bytesToHex, utf8ToBytes } from "@noble/hashes/utils";
+import { utf8ToBytes } from "@noble/hashes/utils";
+import * as Address from "ox/Address";
 import * as PersonalMessage from "ox/PersonalMessage";
 import { EtcdError } from "../../commands/etcd/errors.ts";
 import { quoted, reasonOf } from "../../errors.ts";
@@ -73,6 +73,7 @@ export function createLogin(options: LoginOptions, nowMs = () => performance.now
       const [, site = ""] = /^URI: (.*)$/m.exec(message) ?? [];
       // The text is generated again and compared, not parsed. So there is only one valid form.
       const isOurs =
+        address !== "" &&
         !Number.isNaN(Date.parse(issuedAt)) &&
         message === loginMessage(placeOf(service, origins, site), { address, nonce, issuedAt });
       if (!isOurs) throw refused("the message: expected the text that this node gave, unchanged");
@@ -151,7 +152,7 @@ export function loginMessage(
   const ends = new Date(Date.parse(issuedAt) + messageMsMax).toISOString();
   return [
     `${host} wants you to sign in with your Ethereum account:`,
-    withCapitals(address),
+    Address.checksum(address.toLowerCase()),
     "",
     `Sign in to the store of the cluster whose members are those of contract ${contract}.`,
     "",
@@ -184,16 +185,6 @@ function loopbackNamesOf(endpoint: string): readonly string[] {
   const { origin, hostname } = new URL(endpoint);
   const names = ["localhost", "127.0.0.1", "[::1]"];
   return names.includes(hostname) ? names.map((name) => origin.replace(hostname, name)) : [];
-}
-
-/** Wallets check the capitals, which are a checksum. */
-function withCapitals(address: string): string {
-  const digits = address.slice(2).toLowerCase();
-  const sum = bytesToHex(keccak_256(utf8ToBytes(digits)));
-  const written = [...digits].map((digit, at) =>
-    Number.parseInt(sum.charAt(at), 16) >= 8 ? digit.toUpperCase() : digit,
-  );
-  return `0x${written.join("")}`;
 }
 
 function refused(message: string): RequestError {

@@ -119,6 +119,7 @@ test("a signature counts once, for its own wallet, and over the whole text", asy
     [{ message: `${message}\n`, signature }, /the message/],
     [{ message: message.replace("Version: 1", "Version: 2"), signature }, /the message/],
     [{ message: "", signature }, /the message/],
+    [{ message: message.replace(account.address, "nobody"), signature }, /the message/],
   ];
   for (const [body, why] of refusals) {
     const answer = await login(body);
