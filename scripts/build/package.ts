@@ -9,6 +9,7 @@ import { createHash } from "node:crypto";
 import { existsSync, globSync, readFileSync, writeFileSync } from "node:fs";
 import { chmod, cp, mkdtemp, rename, rm } from "node:fs/promises";
 import { join, relative, resolve } from "node:path";
+import { vendorPackages } from "./vendor.ts";
 
 const root = join(import.meta.dirname, "../..");
 const output = join(root, "dist");
@@ -54,6 +55,7 @@ async function buildInto(folder: string): Promise<void> {
   for (const path of ["package.json", template]) {
     await cp(join(root, path), join(folder, path), { recursive: true });
   }
+  vendorPackages(folder);
   writeFileSync(join(folder, hashFile), hash);
   await chmod(folder, 0o755);
 }

@@ -1,5 +1,4 @@
 /** The client on a real cluster: from Node.js while its leader dies, and from web pages. */
-import { join } from "node:path";
 import { expect, test } from "vitest";
 import { createClient } from "../../node/client/index.ts";
 import type { counter } from "../../node/src/services/counter/index.ts";
@@ -75,7 +74,7 @@ test("web pages of any origin read and watch; those of a member change things as
   skip,
 }) => {
   if (noBrowser !== null) return skip(noBrowser);
-  const { page, origin } = await openPage(join(cluster.layout.dataDir, "page"));
+  const { page, origin } = await openPage();
   // As text, because the code in the page must do its own imports.
   const inPage = (calls: string) =>
     page.evaluate(`(async () => {

@@ -3,7 +3,6 @@ import { randomBytes, randomUUID } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { open } from "node:fs/promises";
 import { type RequestOptions, request } from "node:http";
-import { join } from "node:path";
 import { pino } from "pino";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { type ClientOptions, createClient } from "../../node/client/index.ts";
@@ -185,7 +184,7 @@ test("a relay that gives a key of its own in a member's place is found out", asy
 
 test("a member's own web page makes oblivious calls", async ({ skip }) => {
   if (noBrowser !== null) return skip(noBrowser);
-  const { page, origin } = await openPage(join(cluster.layout.dataDir, "page"));
+  const { page, origin } = await openPage();
   await page.goto(`${cluster.nodes[1]?.url}/status`);
   const members = JSON.stringify(cluster.nodes.map(({ url }) => url));
   const raised = await page.evaluate(`(async () => {

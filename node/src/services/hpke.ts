@@ -1,174 +1,115 @@
 /**
- * Encrypts bytes to a public key. Only the holder of the private key can read them, not even the sender.
+ * Encrypts bytes to a public key, with the `hpke` package. Only the holder of the private key can decrypt them.
  *
- * It needs no package and no Node.js. Web pages can only use it over TLS, or on this very machine.
+ * This file fixes the cipher suite and passes keys as raw bytes. It does not need Node.js. Browsers offer the Web Crypto
+ * API that it needs only on pages served over TLS or from localhost.
  *
  * @see RFC 9180: base mode, one message; DHKEM(X25519, HKDF-SHA256), HKDF-SHA256, AES-128-GCM
  */
+import type { RecipientContext, SenderContext } from "hpke";
+
 export type Bytes = Uint8Array<ArrayBuffer>;
-export type Keys = { readonly privateKey: Bytes; readonly publicKey: Bytes };
+export type KeyPair = { readonly privateKey: Bytes; readonly publicKey: Bytes };
 
 /** Both sides have to use the same values, or decryption fails. */
-export type Bound = {
-  /** The purpose. */
+export type Binding = {
+  /** The purpose of the message. */
   readonly info: Uint8Array;
-  /** The owner. */
+  /** Associated data, such as the owner of the message. */
   readonly aad: Uint8Array;
 };
 
-/** The shared context of both sides of one message. */
-export type Shared = {
-  /** Use it for one text only: a second one under the same key would reveal both. */
-  seal(text: Uint8Array, aad?: Uint8Array): Promise<Bytes>;
-  open(sealed: Uint8Array, aad?: Uint8Array): Promise<Bytes>;
-  /** Up to 32 bytes. @see RFC 9180 §5.3 */
-  secret(label: Uint8Array, length: number): Promise<Bytes>;
-};
-
+/** The length of a private, public or encapsulated key. */
 export const keyBytes = 32;
-const noBytes: Uint8Array = new Uint8Array();
-const utf8 = new TextEncoder();
-const kem = joined(utf8.encode("KEM"), Uint8Array.of(0, 0x20));
-const suite = joined(utf8.encode("HPKE"), Uint8Array.of(0, 0x20, 0, 1, 0, 1));
 
-export async function newKeys(): Promise<Keys> {
-  const privateKey = crypto.getRandomValues(new Uint8Array(keyBytes));
-  return { privateKey, publicKey: await publicKeyOf(privateKey) };
+let algorithms: ReturnType<typeof importAlgorithms> | undefined;
+
+/** Loads the package on first use, because most nodes and clients never encrypt with it. */
+export function loadAlgorithms(): ReturnType<typeof importAlgorithms> {
+  algorithms ??= importAlgorithms();
+  return algorithms;
 }
 
-/** X25519's base point. Agreement with it gives the public key (RFC 7748 §6.1). */
-const basePoint = joined(Uint8Array.of(9), new Uint8Array(keyBytes - 1));
-
-/** @throws by its promise: Error if the key does not have 32 bytes */
-export const publicKeyOf = (privateKey: Uint8Array): Promise<Bytes> =>
-  agreed(privateKey, basePoint);
-
-/** @throws by its promise: Error for an invalid public key */
-export async function seal(publicKey: Uint8Array, text: Uint8Array, bound: Bound): Promise<Bytes> {
-  const { ephemeral, shared } = await sharedWith(publicKey, bound.info);
-  return joined(ephemeral, await shared.seal(text, bound.aad));
-}
-
-/** @throws by its promise: Error if it was sealed to another key, or bound to other values */
-export async function open(
-  privateKey: Uint8Array,
-  sealed: Uint8Array,
-  bound: Bound,
-): Promise<Bytes> {
-  const shared = await sharedBy(privateKey, sealed.subarray(0, keyBytes), bound.info);
-  return shared.open(sealed.subarray(keyBytes), bound.aad);
-}
-
-/** @returns `ephemeral` has to be sent to the other side */
-export async function sharedWith(
-  publicKey: Uint8Array,
-  info: Uint8Array,
-): Promise<{ readonly ephemeral: Bytes; readonly shared: Shared }> {
-  const own = await newKeys();
-  const context = joined(own.publicKey, publicKey);
-  const shared = await scheduled(await agreed(own.privateKey, publicKey), context, info);
-  return { ephemeral: own.publicKey, shared };
-}
-
-export async function sharedBy(
-  privateKey: Uint8Array,
-  ephemeral: Uint8Array,
-  info: Uint8Array,
-): Promise<Shared> {
-  const context = joined(ephemeral, await publicKeyOf(privateKey));
-  return scheduled(await agreed(privateKey, ephemeral), context, info);
-}
-
-/** The PKCS #8 prefix of a private X25519 key (RFC 8410 §7). The other formats also need the public key. */
-const pkcs8 = Uint8Array.of(48, 46, 2, 1, 0, 48, 5, 6, 3, 43, 101, 110, 4, 34, 4, 32);
-
-/** @throws by its promise: Error for a public key with which everybody gets the same secret */
-async function agreed(privateKey: Uint8Array, publicKey: Uint8Array): Promise<Bytes> {
-  const { subtle } = crypto;
-  const own = await subtle.importKey("pkcs8", joined(pkcs8, privateKey), "X25519", false, [
-    "deriveBits",
-  ]);
-  const theirs = await subtle.importKey("raw", joined(publicKey), "X25519", false, []);
-  return new Uint8Array(await subtle.deriveBits({ name: "X25519", public: theirs }, own, 256));
-}
-
-/** @see RFC 9180 §4.1 (ExtractAndExpand) and §5.1 (KeySchedule) */
-async function scheduled(
-  agreed: Uint8Array,
-  kemContext: Uint8Array,
-  info: Uint8Array,
-): Promise<Shared> {
-  const extracted = await labeledExtract(kem, noBytes, "eae_prk", agreed);
-  const salt = await labeledExpand(kem, extracted, "shared_secret", kemContext, keyBytes);
-  const context = joined(
-    Uint8Array.of(0),
-    await labeledExtract(suite, noBytes, "psk_id_hash", noBytes),
-    await labeledExtract(suite, noBytes, "info_hash", info),
-  );
-  const secret = await labeledExtract(suite, salt, "secret", noBytes);
-  const key = await labeledExpand(suite, secret, "key", context, aes.keyBytes);
-  const nonce = await labeledExpand(suite, secret, "base_nonce", context, aes.nonceBytes);
-  const exporter = await labeledExpand(suite, secret, "exp", context, keyBytes);
+async function importAlgorithms() {
+  const { CipherSuite, KEM_DHKEM_X25519_HKDF_SHA256, KDF_HKDF_SHA256, AEAD_AES_128_GCM } =
+    await import("hpke");
   return {
-    seal: (text, aad) => encrypt({ key, nonce }, text, aad),
-    open: (sealed, aad) => decrypt({ key, nonce }, sealed, aad),
-    secret: (label, length) => labeledExpand(suite, exporter, "sec", label, length),
+    suite: new CipherSuite(KEM_DHKEM_X25519_HKDF_SHA256, KDF_HKDF_SHA256, AEAD_AES_128_GCM),
+    kdf: KDF_HKDF_SHA256(),
+    aead: AEAD_AES_128_GCM(),
   };
 }
 
-function labeledExtract(id: Uint8Array, salt: Uint8Array, label: string, text: Uint8Array) {
-  return extract(salt, joined(utf8.encode("HPKE-v1"), id, utf8.encode(label), text));
-}
-
-function labeledExpand(
-  id: Uint8Array,
-  secret: Uint8Array,
-  label: string,
-  info: Uint8Array,
-  length: number,
+/** Returns the encapsulated key, followed by the ciphertext. Rejects if the public key is invalid. */
+export async function seal(
+  publicKey: Uint8Array,
+  plaintext: Uint8Array,
+  { info, aad }: Binding,
 ): Promise<Bytes> {
-  const labeled = [utf8.encode("HPKE-v1"), id, utf8.encode(label), info];
-  return expand(secret, joined(Uint8Array.of(0, length), ...labeled), length);
+  const { ephemeral, context } = await setupSender(publicKey, info);
+  return concatBytes(ephemeral, await context.Seal(plaintext, aad));
 }
 
-export const aes = { keyBytes: 16, nonceBytes: 12 } as const;
-/** For one text only. */
-type Once = { readonly key: Bytes; readonly nonce: Bytes };
-
-export async function encrypt({ key, nonce: iv }: Once, text: Uint8Array, aad = noBytes) {
-  const own = await crypto.subtle.importKey("raw", key, "AES-GCM", false, ["encrypt"]);
-  const by = { name: "AES-GCM", iv, additionalData: joined(aad) };
-  return new Uint8Array(await crypto.subtle.encrypt(by, own, joined(text)));
+/** Rejects if the message was sealed to another key, or with another binding. */
+export async function open(
+  privateKey: Uint8Array,
+  sealed: Uint8Array,
+  { info, aad }: Binding,
+): Promise<Uint8Array> {
+  const context = await setupRecipient(privateKey, sealed.subarray(0, keyBytes), info);
+  return context.Open(sealed.subarray(keyBytes), aad);
 }
 
-/** @throws by its promise: Error if it was encrypted with other values */
-export async function decrypt({ key, nonce: iv }: Once, sealed: Uint8Array, aad = noBytes) {
-  const own = await crypto.subtle.importKey("raw", key, "AES-GCM", false, ["decrypt"]);
-  const by = { name: "AES-GCM", iv, additionalData: joined(aad) };
-  return new Uint8Array(await crypto.subtle.decrypt(by, own, joined(sealed)));
+/** @returns `ephemeral` is the encapsulated key, which has to be sent to the recipient */
+export async function setupSender(
+  publicKey: Uint8Array,
+  info: Uint8Array,
+): Promise<{ readonly ephemeral: Uint8Array; readonly context: SenderContext }> {
+  const { suite } = await loadAlgorithms();
+  const recipient = await suite.DeserializePublicKey(publicKey);
+  const { encapsulatedSecret, ctx } = await suite.SetupSender(recipient, { info });
+  return { ephemeral: encapsulatedSecret, context: ctx };
 }
 
-/** HKDF-SHA256 (RFC 5869). An empty key is equal to one of zeros, and Web Crypto refuses an empty one. */
-export const extract = (salt: Uint8Array, text: Uint8Array): Promise<Bytes> =>
-  hmac(salt.length === 0 ? new Uint8Array(keyBytes) : salt, text);
-
-/** @param length up to 32 */
-export async function expand(secret: Uint8Array, info: Uint8Array, length: number): Promise<Bytes> {
-  return (await hmac(secret, joined(info, Uint8Array.of(1)))).slice(0, length);
+export async function setupRecipient(
+  privateKey: Uint8Array,
+  ephemeral: Uint8Array,
+  info: Uint8Array,
+): Promise<RecipientContext> {
+  const { suite } = await loadAlgorithms();
+  // Without the public key, the package would call an experimental API, about which Node.js prints a warning.
+  const keyPair = {
+    privateKey: await suite.DeserializePrivateKey(privateKey, true),
+    publicKey: await suite.DeserializePublicKey(await derivePublicKey(privateKey)),
+  };
+  return suite.SetupRecipient(keyPair, ephemeral, { info });
 }
 
-async function hmac(key: Uint8Array, text: Uint8Array): Promise<Bytes> {
-  const by = { name: "HMAC", hash: "SHA-256" };
-  const own = await crypto.subtle.importKey("raw", joined(key), by, false, ["sign"]);
-  return new Uint8Array(await crypto.subtle.sign("HMAC", own, joined(text)));
+export async function generateKeyPair(): Promise<KeyPair> {
+  const { suite } = await loadAlgorithms();
+  const { privateKey, publicKey } = await suite.GenerateKeyPair(true);
+  return {
+    privateKey: new Uint8Array(await suite.SerializePrivateKey(privateKey)),
+    publicKey: new Uint8Array(await suite.SerializePublicKey(publicKey)),
+  };
 }
 
-export function joined(...parts: readonly Uint8Array[]): Bytes {
-  const all = new Uint8Array(parts.reduce((bytes, part) => bytes + part.length, 0));
-  let at = 0;
+/** Rejects if the private key does not have 32 bytes. */
+export async function derivePublicKey(privateKey: Uint8Array): Promise<Bytes> {
+  const { suite } = await loadAlgorithms();
+  const key = await suite.DeserializePrivateKey(privateKey, true);
+  // The package has no function for this, but the JWK of a private key includes the public key, in base64url.
+  const { x = "" } = await crypto.subtle.exportKey("jwk", key);
+  const binary = atob(x.replaceAll("-", "+").replaceAll("_", "/"));
+  return Uint8Array.from(binary, (character) => character.charCodeAt(0));
+}
+
+export function concatBytes(...parts: readonly Uint8Array[]): Bytes {
+  const result = new Uint8Array(parts.reduce((length, part) => length + part.length, 0));
+  let offset = 0;
   for (const part of parts) {
-    all.set(part, at);
-    at += part.length;
+    result.set(part, offset);
+    offset += part.length;
   }
-  return all;
+  return result;
 }

@@ -6,7 +6,7 @@
  */
 import { bytesToHex, hexToBytes, utf8ToBytes } from "@noble/hashes/utils";
 import { type At, z } from "../framework/service.ts";
-import { open, publicKeyOf, seal } from "./hpke.ts";
+import { derivePublicKey, open, seal } from "./hpke.ts";
 import { type Domain, sortedJson } from "./typedCall.ts";
 
 /** Keyed by name. */
@@ -68,7 +68,7 @@ export const privateKeyAt = (at: Pick<Member, "secret">): Promise<string> => at.
 
 /** The key that owners need for sealing, with a member's signature for it. */
 export async function envKey(at: Member, service: Service): Promise<Response> {
-  const publicKey = bytesToHex(await publicKeyOf(hexToBytes(await privateKeyAt(at))));
+  const publicKey = bytesToHex(await derivePublicKey(hexToBytes(await privateKeyAt(at))));
   const word = wordOnKey({ ...at.chain, service }, publicKey);
   return Response.json({ publicKey, signature: at.sign(word) });
 }

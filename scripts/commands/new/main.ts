@@ -94,7 +94,5 @@ async function manifestOf(name: string, packed: string): Promise<object> {
       "@types/node": devDependencies["@types/node"],
       typescript: devDependencies.typescript,
     },
-    // swagger-ui-dist brings this package, whose install script only counts installations.
-    allowScripts: { "@scarf/scarf": false },
   };
 }

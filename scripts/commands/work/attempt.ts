@@ -5,7 +5,7 @@ import { dirname, join } from "node:path";
 import { bytesToHex } from "@noble/hashes/utils";
 import { RefusedError } from "../../../node/client/index.ts";
 import { makeFolder } from "../../../node/src/folder.ts";
-import { newKeys } from "../../../node/src/services/hpke.ts";
+import { generateKeyPair } from "../../../node/src/services/hpke.ts";
 import { envRoute } from "../../../node/src/services/jobs/openEnv.ts";
 import { isPlainPath, resultPaths } from "../../../node/src/services/jobs/resultNames.ts";
 import type { Description } from "../../../node/src/services/jobs/schema.ts";
@@ -226,7 +226,7 @@ function keepLease({
 async function envOf(market: Market, { fence, job }: Claimed): Promise<Env> {
   const { id, creator } = job;
   if (job.env === null) return {};
-  const { privateKey, publicKey } = await newKeys();
+  const { privateKey, publicKey } = await generateKeyPair();
   const request = { fence, publicKey: bytesToHex(publicKey) };
   const { env } = await market
     .speak<{ readonly env: string }>(envRoute, request, { id })

@@ -1,7 +1,7 @@
 /** Oblivious requests that were changed on their way, or made to be misinterpreted. */
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { newKeys } from "../../../node/src/services/hpke.ts";
+import { generateKeyPair } from "../../../node/src/services/hpke.ts";
 import {
   type BinaryRequest,
   readRequest,
@@ -66,7 +66,7 @@ test("bytes that were changed give a message, or say what was expected", () => {
 });
 
 test("a sealed request that was changed is opened by nobody", async () => {
-  const { privateKey, publicKey } = await newKeys();
+  const { privateKey, publicKey } = await generateKeyPair();
   const { sealed } = await sealRequest({ id: 1, publicKey }, Buffer.from("GET /"));
   await fc.assert(
     fc.asyncProperty(harms, async (how) => {

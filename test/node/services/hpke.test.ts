@@ -1,6 +1,6 @@
 import { hexToBytes, utf8ToBytes } from "@noble/hashes/utils";
 import { expect, test } from "vitest";
-import { newKeys, open, seal } from "../../../node/src/services/hpke.ts";
+import { generateKeyPair, open, seal } from "../../../node/src/services/hpke.ts";
 
 /** RFC 9180, appendix A.1.1. */
 const vector = {
@@ -13,14 +13,14 @@ const vector = {
 };
 const text = utf8ToBytes("Beauty is truth, truth beauty");
 
-test("it opens what the RFC sealed", async () => {
+test("open decrypts the test vector of RFC 9180", async () => {
   const { privateKey, sealed, bound } = vector;
   expect(await open(privateKey, sealed, bound)).toEqual(text);
 });
 
-test("what is sealed to a key opens with it alone, and bound as it was", async () => {
+test("a sealed message opens only with the recipient's key and the same binding", async () => {
   const { bound } = vector;
-  const [ours, others] = await Promise.all([newKeys(), newKeys()]);
+  const [ours, others] = await Promise.all([generateKeyPair(), generateKeyPair()]);
   const sealed = await seal(ours.publicKey, text, bound);
   expect(await open(ours.privateKey, sealed, bound)).toEqual(text);
   expect(await seal(ours.publicKey, text, bound)).not.toEqual(sealed);
@@ -32,6 +32,6 @@ test("what is sealed to a key opens with it alone, and bound as it was", async (
   await expect(open(ours.privateKey, sealed.subarray(0, 40), bound)).rejects.toThrow();
 });
 
-test("nothing is sealed to a key with which everybody shares the same secret", async () => {
+test("seal rejects a public key of low order", async () => {
   await expect(seal(new Uint8Array(32), text, vector.bound)).rejects.toThrow();
 });

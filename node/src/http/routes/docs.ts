@@ -1,12 +1,14 @@
 /**
  * `GET /docs`: a web page for reading `/openapi.json`.
  *
- * Everything that it loads comes from this node, from an npm package of which only these files are in the image. The
- * Content-Security-Policy makes browsers enforce that.
+ * The page loads everything from this node, and the Content-Security-Policy makes browsers enforce that. The viewer is two
+ * files of `swagger-ui-dist`. The image and the npm package contain only those files, not the whole package.
  */
 import { createHash } from "node:crypto";
+import { existsSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { createRequire } from "node:module";
+import { join } from "node:path";
 import { quoted } from "../../errors.ts";
 import type { Answer } from "../message/answer.ts";
 import { RequestError } from "../message/problem.ts";
@@ -85,10 +87,14 @@ async function read(name: string): Promise<Asset> {
     const message = `no such file: ${quoted(name)}; expected one that /docs names`;
     throw new RequestError({ code: "request.unknownPath" }, message);
   }
-  return assetOf(known.type, await readFile(require.resolve(known.file), "utf8"));
+  return assetOf(known.type, await readFile(locate(known.file), "utf8"));
 }
 
-const require = createRequire(import.meta.url);
+/** The npm package has its own copy (`scripts/build/vendor.ts`). A clone and the image have the file in `node_modules`. */
+function locate(file: string): string {
+  const copy = join(import.meta.dirname, "../../../vendor", file);
+  return existsSync(copy) ? copy : createRequire(import.meta.url).resolve(file);
+}
 
 function assetOf(type: string, body: string): Asset {
   const digest = createHash("sha256").update(body).digest("base64url");

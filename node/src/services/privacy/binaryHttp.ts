@@ -3,7 +3,7 @@
  *
  * It needs no package and no Node.js.
  */
-import { type Bytes, joined } from "../hpke.ts";
+import { type Bytes, concatBytes } from "../hpke.ts";
 
 export type Fields = readonly (readonly [name: string, value: string])[];
 
@@ -30,11 +30,11 @@ const [requestKind, responseKind, streamedRequestKind] = [0, 1, 2];
 export function writeRequest(request: BinaryRequest): Bytes {
   const { method, scheme, authority, path, fields, body } = request;
   const control = [method, scheme, authority, path].map((text) => withLength(latin1(text)));
-  return joined(number(requestKind), ...control, writeFields(fields), withLength(body));
+  return concatBytes(number(requestKind), ...control, writeFields(fields), withLength(body));
 }
 
 export function writeResponse({ status, fields, body }: BinaryResponse): Bytes {
-  return joined(number(responseKind), number(status), writeFields(fields), withLength(body));
+  return concatBytes(number(responseKind), number(status), writeFields(fields), withLength(body));
 }
 
 /** Messages are padded to at least this size, so most calls and answers have the same length. */
@@ -130,7 +130,7 @@ function kindIn(reader: Reader, expected: readonly number[], what: string): numb
 /** Empty parts at the end may be left out. Then zeros may follow, to hide the length (RFC 9292 §3.8). */
 function contentOf(reader: Reader): { readonly fields: Fields; readonly body: Bytes } {
   const fields = reader.isAtEnd() ? [] : readFields(reader);
-  const body = reader.isAtEnd() ? new Uint8Array() : joined(reader.part("a body"));
+  const body = reader.isAtEnd() ? new Uint8Array() : concatBytes(reader.part("a body"));
   // Trailers, which nobody here uses.
   if (!reader.isAtEnd()) reader.part("fields");
   expectPadding(reader);
@@ -186,10 +186,10 @@ function readFields(reader: Reader): Fields {
 }
 
 function writeFields(fields: Fields): Bytes {
-  return withLength(joined(...fields.flat().map((text) => withLength(latin1(text)))));
+  return withLength(concatBytes(...fields.flat().map((text) => withLength(latin1(text)))));
 }
 
-const withLength = (bytes: Uint8Array): Bytes => joined(number(bytes.length), bytes);
+const withLength = (bytes: Uint8Array): Bytes => concatBytes(number(bytes.length), bytes);
 
 /** Up to 2³⁰ − 1, because nothing here is longer. */
 function number(value: number): Bytes {

@@ -1,6 +1,6 @@
 /** Decrypts a request, has this node answer it, and encrypts the answer. It learns the request, but not its origin. */
 import type { At } from "../../framework/service.ts";
-import { joined } from "../hpke.ts";
+import { concatBytes } from "../hpke.ts";
 import {
   type BinaryRequest,
   type BinaryResponse,
@@ -106,7 +106,7 @@ async function bodyOf({ body }: Response): Promise<BinaryResponse["body"] | null
     if (bytes > responseBytesMax) return null;
     pieces.push(piece);
   }
-  return joined(...pieces);
+  return concatBytes(...pieces);
 }
 
 function problem(status: number, code: string, detail: string): BinaryResponse {

@@ -6,7 +6,7 @@
  */
 import { bytesToHex } from "@noble/hashes/utils";
 import type { At } from "../../framework/service.ts";
-import { type Keys, newKeys } from "../hpke.ts";
+import { generateKeyPair, type KeyPair } from "../hpke.ts";
 import { type OpenedRequest, openRequest, partsOf, writeKeyConfig } from "./encapsulation.ts";
 import { type KeyStatement, keyStatementText } from "./keyStatement.ts";
 
@@ -22,7 +22,7 @@ export type KeyRing = {
   open(sealed: Uint8Array): Promise<OpenedRequest | "unknown" | "repeated">;
 };
 
-type Key = Keys & {
+type Key = KeyPair & {
   readonly id: number;
   readonly sinceMs: number;
   /** The ephemeral keys of all requests encrypted to it, each as a text of 32 characters. */
@@ -45,7 +45,7 @@ export function createKeyRing(nowMs: () => number): KeyRing {
   async function make(): Promise<Key> {
     const [last] = keys;
     const id = ((last?.id ?? 0) + 1) % 256;
-    const made = { ...(await newKeys()), id, sinceMs: nowMs(), seen: new Set<string>() };
+    const made = { ...(await generateKeyPair()), id, sinceMs: nowMs(), seen: new Set<string>() };
     const key: Key = { ...made, statement: null };
     keys = [key, ...keys].slice(0, keysMax);
     return key;

@@ -4,7 +4,7 @@ import { signerOfText } from "../../../../node/src/chain/signed/signatures.ts";
 import { memberWord } from "../../../../node/src/framework/memberWord.ts";
 import { isRefusal, refuse } from "../../../../node/src/framework/refusal.ts";
 import type { At } from "../../../../node/src/framework/service.ts";
-import { newKeys } from "../../../../node/src/services/hpke.ts";
+import { generateKeyPair } from "../../../../node/src/services/hpke.ts";
 import type { books } from "../../../../node/src/services/jobs/books.ts";
 import { jobs } from "../../../../node/src/services/jobs/index.ts";
 import { envFor } from "../../../../node/src/services/jobs/openEnv.ts";
@@ -14,7 +14,7 @@ import { ann, bob, createMarket, creator, type Market } from "./market.ts";
 
 type Here = At<typeof books>;
 const env = { TOKEN: "hidden", text: "two\nlines" };
-const keys = await newKeys();
+const keys = await generateKeyPair();
 const publicKey = bytesToHex(keys.publicKey);
 
 const member = ({ cluster }: Market): Here =>

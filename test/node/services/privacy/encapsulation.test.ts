@@ -1,6 +1,10 @@
 import { bytesToHex, hexToBytes, utf8ToBytes } from "@noble/hashes/utils";
 import { expect, test } from "vitest";
-import { newKeys, publicKeyOf, sharedBy } from "../../../../node/src/services/hpke.ts";
+import {
+  derivePublicKey,
+  generateKeyPair,
+  setupRecipient,
+} from "../../../../node/src/services/hpke.ts";
 import { readRequest, readResponse } from "../../../../node/src/services/privacy/binaryHttp.ts";
 import {
   listOfKeys,
@@ -32,7 +36,7 @@ const vector = {
 test("the RFC's key configuration is read, and its request opened", async () => {
   const { id, publicKey } = readKeyConfig(vector.config);
   expect(id).toBe(1);
-  expect(publicKey).toEqual(await publicKeyOf(vector.privateKey));
+  expect(publicKey).toEqual(await derivePublicKey(vector.privateKey));
   const { request } = await openRequest(vector.privateKey, vector.sealedRequest);
   expect(bytesToHex(request)).toBe(vector.request);
   const read = { method: "GET", scheme: "https", authority: "example.com", path: "/" };
@@ -41,14 +45,14 @@ test("the RFC's key configuration is read, and its request opened", async () => 
 
 test("the RFC's answer is opened", async () => {
   const ephemeral = vector.sealedRequest.subarray(7, 39);
-  const shared = await sharedBy(vector.privateKey, ephemeral, vector.info);
-  const response = await openResponse({ ephemeral, shared }, vector.sealedResponse);
+  const context = await setupRecipient(vector.privateKey, ephemeral, vector.info);
+  const response = await openResponse({ ephemeral, context }, vector.sealedResponse);
   expect(bytesToHex(response)).toBe(vector.response);
   expect(readResponse(response)).toEqual({ status: 200, fields: [], body: new Uint8Array() });
 });
 
 test("a request and its answer go through, and for nobody else", async () => {
-  const { privateKey, publicKey } = await newKeys();
+  const { privateKey, publicKey } = await generateKeyPair();
   const key = { id: 7, publicKey };
   const [asked, other] = await Promise.all([
     sealRequest(key, utf8ToBytes("who?")),
@@ -59,13 +63,13 @@ test("a request and its answer go through, and for nobody else", async () => {
   const answer = await opened.sealResponse(utf8ToBytes("me"));
   expect(await asked.openResponse(answer)).toEqual(utf8ToBytes("me"));
   await expect(other.openResponse(answer)).rejects.toThrow();
-  await expect(openRequest((await newKeys()).privateKey, asked.sealed)).rejects.toThrow();
+  await expect(openRequest((await generateKeyPair()).privateKey, asked.sealed)).rejects.toThrow();
   const elsewhere = Uint8Array.from(asked.sealed, (byte, at) => (at === 0 ? 8 : byte));
   await expect(openRequest(privateKey, elsewhere)).rejects.toThrow();
 });
 
 test("a key configuration is read as it was written, and others are refused", async () => {
-  const key = { id: 255, publicKey: (await newKeys()).publicKey };
+  const key = { id: 255, publicKey: (await generateKeyPair()).publicKey };
   const written = writeKeyConfig(key);
   expect(readKeyConfig(written)).toEqual(key);
   expect(listOfKeys([key, key])).toEqual(
