@@ -70,7 +70,7 @@ test("the manual lists every alert, and troubleshooting names only alerts that e
   const names = alerts.map(({ alert }) => alert);
   expect(names.filter((name) => !page("monitoring").includes(`\`${name}\``))).toEqual([]);
 
-  const [, section = ""] = /## Writes stand still\n(.*?)\n## /s.exec(page("troubleshooting")) ?? [];
+  const [, section = ""] = /## Writes have stopped\n(.*?)\n## /s.exec(page("troubleshooting")) ?? [];
   const rows = section.split("\n").filter((line) => line.startsWith("| "));
   const named = rows.slice(2).map((row) => row.split("|")[2]?.match(/(?<=`)\w+(?=`)/g) ?? []);
   expect(named.length).toBeGreaterThan(10);
