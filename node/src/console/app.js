@@ -15,10 +15,16 @@ import { store } from "./store.js";
 import { follow } from "./stream.js";
 import { askMembers } from "./views.js";
 
-const byId = (id) => document.getElementById(id);
+/** @import { Report } from "../../browser/responses.ts" */
+/** @import { View } from "./dom.js" */
+
+/** @param {string} id */
+const byId = (id) => /** @type {HTMLElement} */ (document.getElementById(id));
 const main = byId("main");
+/** @type {Report | null} */
 let report = null;
 const reports = askMembers(() => report?.members ?? []);
+/** @type {Record<string, View>} */
 const views = {
   overview: overview(reports),
   store: store(),
@@ -35,10 +41,14 @@ setAttribute(byId("simulated"), "title", simulatedNote);
 sessionButton(byId("session"));
 main.replaceChildren(waiting, ...Object.values(views).map(({ element }) => element));
 addEventListener("hashchange", route);
-byId("main").previousElementSibling.previousElementSibling.addEventListener("click", skip);
+byId("skip").addEventListener("click", skip);
 follow({ onReport, onSilence });
 route();
 
+/**
+ * @param {Report} next
+ * @param {string} origin
+ */
 function onReport(next, origin) {
   // The addresses that this page may reach were fixed when it was served, by a node that did not know the members yet.
   if (report?.members === null && next.members !== null) location.reload();
@@ -52,6 +62,7 @@ function onReport(next, origin) {
   speak(headline(report, reports).text);
 }
 
+/** @param {string} origin */
 function awayFrom(origin) {
   const link = h("a", { href: origin, rel: "noreferrer" }, placeOf(origin));
   return [`${location.host} is unreachable: as seen by `, link];
@@ -60,11 +71,15 @@ function awayFrom(origin) {
 function onSilence() {
   setAttribute(source, "class", "source away");
   setText(source, `${location.host} is unreachable`);
-  if (report !== null) views.overview.silent();
+  if (report !== null) views.overview.silent?.();
   speak("No member answers");
 }
 
-/** For screen readers: announces the headline when it changes, without numbers. */
+/**
+ * For screen readers: announces the headline when it changes, without numbers.
+ *
+ * @param {string} text
+ */
 function speak(text) {
   setText(byId("spoken"), text);
   document.title = `${text} · dstack-cluster`;
@@ -75,12 +90,13 @@ function route() {
   const [name, ...rest] = location.hash.slice(1).split("/");
   const shown = Object.hasOwn(views, name) ? name : "overview";
   for (const [each, { element }] of Object.entries(views)) element.hidden = each !== shown;
-  for (const link of byId("views").children) {
+  for (const link of byId("views").querySelectorAll("a")) {
     setAttribute(link, "aria-current", link.hash === `#${shown}` ? "page" : null);
   }
   views[shown].open?.(rest.join("/"));
 }
 
+/** @param {Event} event */
 function skip(event) {
   event.preventDefault();
   main.focus();

@@ -1,22 +1,34 @@
 /** Sums up how the members judge one member's quote. Only a quote under Intel's root counts as verified. */
+import { refusalReason } from "./facts.js";
 import { ago } from "./format.js";
 import { memberName, nameList } from "./names.js";
+
+/** @import { Measurements, Member, Report, Reports } from "../../browser/responses.ts" */
+
+/**
+ * @typedef {{ tone: string | null, text: string, reason: string, attested: Measurements | null }} Verdict
+ */
 
 export const simulatedNote =
   "Quotes are checked against a root certificate that is not Intel's, so they prove nothing about the hardware.";
 
 /**
- * @param reports each member's own report (views.js)
- * @returns `attested` has the quote's measurements, or is null
+ * @param {string} wallet
+ * @param {Report} report
+ * @param {Reports} reports each member's own report (views.js)
+ * @returns {Verdict} `attested` has the quote's measurements, or is null
+ *
  */
 export function attestationOf(wallet, report, reports) {
   const verdicts = verdictsOn(wallet, report, reports);
+  /** @param {Member["attestation"]} kind */
   const withVerdict = (kind) => verdicts.filter(({ attestation }) => attestation === kind);
+  /** @param {typeof verdicts} some */
   const by = (some) => nameList(some.map((verdict) => verdict.by));
   const [refused, verified] = [withVerdict("refused"), withVerdict("verified")];
   // One refusal outweighs all other verdicts, because the leader removes a member that it refuses.
   if (refused.length > 0) {
-    const { reason } = refused[0].attested;
+    const reason = refusalReason(refused[0]);
     return { tone: "bad", text: `refused by ${by(refused)}`, reason, attested: null };
   }
   const isSimulated = [report.status, ...verified].some((one) => one.attestationRoot === "other");
@@ -25,7 +37,7 @@ export function attestationOf(wallet, report, reports) {
     const reason = "No member that this page can reach has checked its quote.";
     return { tone: isSimulated ? "warn" : null, text, reason, attested: null };
   }
-  const [{ attested }] = verified;
+  const attested = /** @type {Measurements} */ (verified[0].attested);
   const accepted = `Accepted by ${by(verified)}, checked ${ago(attested.agoMs)}.`;
   if (isSimulated) {
     return { tone: "warn", text: "simulated", reason: `${simulatedNote} ${accepted}`, attested };
@@ -37,16 +49,22 @@ export function attestationOf(wallet, report, reports) {
   return { tone: null, text: "accepted, root unknown", reason, attested };
 }
 
-/** The other members' verdicts on the member with this wallet, this node's first. */
+/**
+ * The other members' verdicts on the member with this wallet, this node's first.
+ *
+ * @param {string} wallet
+ * @param {Report} report
+ * @param {Reports} reports
+ */
 function verdictsOn(wallet, report, reports) {
-  const others = [...reports.values()].filter(
-    (one) => one !== null && one.status.node.wallet !== report.status.node.wallet,
-  );
+  const others = [...reports.values()]
+    .filter((one) => one !== null)
+    .filter(({ status }) => status.node.wallet !== report.status.node.wallet);
   return [report, ...others].flatMap(({ status, members }) => {
     const found = (members ?? []).find((member) => member.wallet === wallet);
     if (found === undefined || found.attestation === "self") return [];
     return {
-      by: memberName(status.node.wallet),
+      by: memberName(status.node.wallet ?? ""),
       attestationRoot: status.attestationRoot,
       attestation: found.attestation,
       attested: found.attested,

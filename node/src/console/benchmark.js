@@ -1,7 +1,9 @@
 /** Shows this node's benchmark, even if somebody else started it. */
 import { h, pairs, panel, setText } from "./dom.js";
-import { count } from "./format.js";
+import { count, errorMessage } from "./format.js";
 import { change, read } from "./read.js";
+
+/** @import { Benchmarks } from "../../browser/responses.ts" */
 
 const lookMs = 500;
 
@@ -22,13 +24,14 @@ export function benchmark() {
   async function begin() {
     start.disabled = true;
     try {
+      /** @type {{ id: unknown }} */
       const { id } = await change("POST", "api/v1/benchmark/start");
       setText(statusLine, "Under way…");
       results.element.hidden = true;
       for (const part of [bar, stop]) part.hidden = false;
       await follow(id);
     } catch (error) {
-      setText(statusLine, error.message);
+      setText(statusLine, errorMessage(error));
     }
     for (const part of [bar, stop]) part.hidden = true;
     start.disabled = false;
@@ -36,28 +39,34 @@ export function benchmark() {
 
   async function end() {
     await change("POST", "api/v1/benchmark/stop").catch((error) =>
-      setText(statusLine, error.message),
+      setText(statusLine, errorMessage(error)),
     );
   }
 
-  /** Lasts until the benchmark has ended. If it was stopped, its figures come a moment later. */
+  /**
+   * Lasts until the benchmark has ended. If it was stopped, its figures come a moment later.
+   *
+   * @param {unknown} id
+   */
   async function follow(id) {
     for (let looksAfter = 0; looksAfter < 10; ) {
       await new Promise((resolve) => setTimeout(resolve, lookMs));
+      /** @type {Benchmarks} */
       const { running, last } = await read("benchmark");
-      if (last?.id === id) return show(last);
+      if (last !== null && last.id === id) return show(last);
       if (running?.id !== id) looksAfter += 1;
     }
     setText(statusLine, "It ended without figures.");
   }
 
+  /** @param {NonNullable<Benchmarks["last"]>} result */
   function show({ writes, reads }) {
     setText(statusLine, writes.count === 0 ? "No write was acknowledged." : "Done.");
     results.element.hidden = writes.count === 0;
+    /** @param {number | null} ms */
     const within = (ms) => (ms === null ? "–" : `${ms.toFixed(1)} ms`);
-    const shown = ({ perSecond, p50Ms, p99Ms }) => [
-      ...[count(perSecond), within(p50Ms), within(p99Ms)],
-    ];
+    /** @param {typeof writes} figures */
+    const shown = ({ perSecond, p50Ms, p99Ms }) => [count(perSecond), within(p50Ms), within(p99Ms)];
     results.show([...shown(writes), ...shown(reads), count(writes.failed + reads.failed)]);
   }
 

@@ -3,6 +3,10 @@ import { h, pairs, panel, setText } from "./dom.js";
 import { ago, count, counted, duration } from "./format.js";
 import { memberName, nameInSlot } from "./names.js";
 
+/** @import { Report } from "../../browser/responses.ts" */
+/** @import { Panel } from "./dom.js" */
+
+/** @returns {Panel} */
 export function chainPanel() {
   const verdict = h("p");
   const rows = pairs([
@@ -25,6 +29,7 @@ export function chainPanel() {
   };
 }
 
+/** @param {Report} report */
 function agreement({ status, contract, health }) {
   if (contract === null) return "The contract has not been read yet.";
   if (status.chain.problem !== undefined)
@@ -36,26 +41,34 @@ function agreement({ status, contract, health }) {
     : "They differ: a change of leader is under way.";
 }
 
+/** @param {Report} report */
 function named(report) {
   const slot = report.contract?.leader ?? null;
   if (slot === null) return "none yet";
   return `${nameInSlot(report, slot)}, mandate ${report.status.mandate}`;
 }
 
+/** @param {Report} report */
 function followed({ status, health }) {
   if (status.leader === null || !health.ok) return "none";
   return `${memberName(status.leader.wallet)}, term ${status.term}`;
 }
 
+/** @param {Report} report */
 function read({ status: { chain } }) {
-  return chain.ageMs === null ? "never" : `${ago(chain.ageMs)}, block ${count(chain.block)}`;
+  return chain.ageMs === null ? "never" : `${ago(chain.ageMs)}, block ${count(chain.block ?? 0)}`;
 }
 
+/** @param {Report} report */
 function anchored({ status: { anchor } }) {
   return anchor === null ? "no anchor yet" : `entry ${count(anchor.index)}`;
 }
 
-/** All hosts together can take back what no anchor on the chain covers. */
+/**
+ * All hosts together can take back what no anchor on the chain covers.
+ *
+ * @param {Report} report
+ */
 function atStake({ unanchored }) {
   if (unanchored === null) return "";
   const { entries, ageMs } = unanchored;

@@ -1,13 +1,24 @@
 /** The form for a new deployment: an image alone, or a whole specification. */
+
 import { h, setText } from "./dom.js";
+import { errorMessage } from "./format.js";
 import { change } from "./read.js";
+
+/** @import { Confirmation } from "./question.js" */
+
+/**
+ * @typedef {{ ask(confirmation: Confirmation): void, onChange(): void }} DeploymentActions
+ */
 
 const example =
   '{"name": "web", "health": {"kind": "http", "port": 8080}, "env": {"LEVEL": "info"}}';
 
 /**
- * @param ask asks for confirmation if a deployment of that name exists
- * @param onChange called once the request was sent
+ * `ask`: asks for confirmation if a deployment of that name exists.
+ * `onChange`: called once the request was sent.
+ *
+ * @param {DeploymentActions} actions
+ *
  */
 export function deployForm({ ask, onChange }) {
   const image = h("input", { required: true, spellcheck: "false", placeholder: "nginx:1.29" });
@@ -31,6 +42,7 @@ export function deployForm({ ask, onChange }) {
     statusLine,
   );
 
+  /** @param {Event} event */
   async function submit(event) {
     event.preventDefault();
     setText(statusLine, "");
@@ -44,7 +56,7 @@ export function deployForm({ ask, onChange }) {
         },
       );
     } catch (error) {
-      setText(statusLine, error.message);
+      setText(statusLine, errorMessage(error));
     }
   }
 
@@ -59,6 +71,7 @@ export function deployForm({ ask, onChange }) {
     return { name: nameFor(request.image), ...request };
   }
 
+  /** @param {{ name: string }} request */
   function askToReplace(request) {
     ask({
       title: `${request.name} runs already: replace its image?`,
@@ -71,6 +84,7 @@ export function deployForm({ ask, onChange }) {
     });
   }
 
+  /** @param {{ name: string }} request */
   function onAsked({ name }) {
     setText(statusLine, `Asked for ${name}.`);
     element.reset();
@@ -81,18 +95,26 @@ export function deployForm({ ask, onChange }) {
   return { element };
 }
 
-/** The name that `POST /deploy` gives: `web-shop` for `registry.example/team/web-shop:1.2`. */
+/**
+ * The name that `POST /deploy` gives: `web-shop` for `registry.example/team/web-shop:1.2`.
+ *
+ * @param {string} image
+ */
 function nameFor(image) {
-  const [last] = image.split("/").pop().split(/[:@]/);
+  const [last] = image.slice(image.lastIndexOf("/") + 1).split(/[:@]/);
   const name = last.toLowerCase().replace(/[^a-z0-9]+/g, "-");
   return /^[a-z]/.test(name) ? name.slice(0, 40).replace(/-$/, "") : "app";
 }
 
+/**
+ * @param {string} text
+ * @returns {object}
+ */
 function furtherIn(text) {
   if (text.trim() === "") return {};
   try {
     return JSON.parse(text);
-  } catch ({ message }) {
-    throw new Error(`Expected JSON, such as ${example}: ${message}`);
+  } catch (error) {
+    throw new Error(`Expected JSON, such as ${example}: ${errorMessage(error)}`);
   }
 }

@@ -1,14 +1,22 @@
 /** One deployment: its replicas, what happened to it last, and what they print. */
 import { h, keepList, setAttribute, setText } from "./dom.js";
-import { count, duration, placeOf, timeOf } from "./format.js";
+import { count, duration, errorMessage, placeOf, timeOf } from "./format.js";
 import { memberName } from "./names.js";
 import { change, read, readText } from "./read.js";
 import { liveTable } from "./table.js";
 
+/** @import { Deployment, DeploymentEvent, Replica } from "../../browser/responses.ts" */
+/** @import { DeploymentActions } from "./deploy.js" */
+/** @import { Attributes, Component } from "./dom.js" */
+/** @import { Confirmation } from "./question.js" */
+/** @import { Columns } from "./table.js" */
+
 const happeningsMax = 6;
 const logsEveryMs = 3_000;
+/** @type {Record<string, string>} */
 const tones = { healthy: "good", unhealthy: "bad", exited: "bad", lost: "bad", silent: "bad" };
 
+/** @type {Columns<Replica & { done: boolean }>} */
 const columns = {
   Member: ({ member }) => memberName(member),
   State: ({ state, exitCode, done }) => ({
@@ -22,8 +30,13 @@ const columns = {
 };
 
 /**
- * @param ask asks for confirmation before the deployment is removed
- * @param onChange called once this page has changed it
+ * `ask`: asks for confirmation before the deployment is removed.
+ * `onChange`: called once this page has changed it.
+ *
+ * @param {string} name
+ * @param {DeploymentActions} actions
+ * @returns {Component<{ deployment: Deployment, mayChange: boolean }>}
+ *
  */
 export function deploymentView(name, { ask, onChange }) {
   const state = h("span", { class: "badge" });
@@ -60,10 +73,15 @@ export function deploymentView(name, { ask, onChange }) {
   };
 }
 
-/** The planner's reason for each replica's member. */
+/**
+ * The planner's reason for each replica's member.
+ *
+ * @returns {Component<Deployment>}
+ */
 function placementOf() {
   const list = h("ul");
   const element = h("details", {}, h("summary", {}, "Reasons for the placement"), list);
+  /** @type {(replicas: readonly Replica[]) => void} */
   const show = keepList(
     list,
     ({ id }) => id,
@@ -82,6 +100,7 @@ function placementOf() {
   };
 }
 
+/** @param {Deployment} deployment */
 function summaryOf(deployment) {
   const { healthy, replicas, spec } = deployment;
   const wanted = replicas.filter((replica) => replica.wanted);
@@ -97,12 +116,21 @@ function summaryOf(deployment) {
   return [text, isAiling ? "bad" : "warn"];
 }
 
-/** It ended well, and is not to be started again. */
+/**
+ * It ended well, and is not to be started again.
+ *
+ * @param {Replica} replica
+ * @param {Deployment} deployment
+ */
 function isDone({ state, exitCode }, { spec }) {
   return state === "exited" && exitCode === 0 && spec.policy.restart !== "always";
 }
 
-/** Healthy replicas of the previous generation would hide that a release is stuck. */
+/**
+ * Healthy replicas of the previous generation would hide that a release is stuck.
+ *
+ * @param {Deployment} deployment
+ */
 function releaseOf({ replicas, generation, spec }) {
   const wanted = replicas.filter((replica) => replica.wanted);
   const newest = wanted.filter((replica) => replica.generation === generation).length;
@@ -111,12 +139,18 @@ function releaseOf({ replicas, generation, spec }) {
   return `Of the newest generation: ${count(newest)} of ${count(spec.replicas)} replicas. Of the one before: ${count(before)}.`;
 }
 
+/** @param {Deployment} deployment */
 function imageOf({ spec, image, waiting }) {
   if (image === null && waiting !== null) return spec.image;
   if (image === null) return `${spec.image}, whose digest is being found out`;
   return image === spec.image ? image : `${spec.image}, which is ${image}`;
 }
 
+/**
+ * @param {string} name
+ * @param {DeploymentActions} actions
+ * @returns {Component<Deployment>}
+ */
 function toolsOf(name, { ask, onChange }) {
   const image = changeForm({
     title: "Image",
@@ -136,8 +170,13 @@ function toolsOf(name, { ask, onChange }) {
     onChange,
   });
   const path = `api/v1/deployments/${name}`;
+  /** @type {string | null} */
   let former = null;
   let hasVolumes = false;
+  /**
+   * @param {string} verb
+   * @param {() => Pick<Confirmation, "about" | "act">} questionOf
+   */
   const askingButton = (verb, questionOf) => {
     const click = () => ask({ title: `${verb} ${name}?`, yes: verb, ...questionOf() });
     return h("button", { type: "button", click, "aria-label": `${verb} ${name}` }, verb);
@@ -159,13 +198,18 @@ function toolsOf(name, { ask, onChange }) {
       image.update(deployment);
       replicas.update(deployment);
       former = deployment.formerImage;
-      hasVolumes = deployment.spec.volumes?.length > 0;
+      hasVolumes = (deployment.spec.volumes?.length ?? 0) > 0;
       rollback.hidden = former === null;
     },
   };
 }
 
-/** Changes one thing of a deployment, and nothing else. */
+/**
+ * Changes one thing of a deployment, and nothing else.
+ *
+ * @param {{ title: string, verb: string, input: Attributes, shownOf(deployment: Deployment): string, save(input: HTMLInputElement): Promise<unknown>, onChange(): void }} options
+ * @returns {Component<Deployment>}
+ */
 function changeForm({ title, verb, input: given, shownOf, save, onChange }) {
   const input = h("input", given);
   const statusLine = h("span", { role: "status" });
@@ -173,6 +217,7 @@ function changeForm({ title, verb, input: given, shownOf, save, onChange }) {
   const element = h("form", { submit }, statusLine, label, h("button", {}, verb));
   let shown = "";
 
+  /** @param {Event} event */
   async function submit(event) {
     event.preventDefault();
     try {
@@ -180,7 +225,7 @@ function changeForm({ title, verb, input: given, shownOf, save, onChange }) {
       setText(statusLine, "");
       onChange();
     } catch (error) {
-      setText(statusLine, error.message);
+      setText(statusLine, errorMessage(error));
     }
   }
 
@@ -195,9 +240,15 @@ function changeForm({ title, verb, input: given, shownOf, save, onChange }) {
   };
 }
 
-/** Fetched again after a change. */
+/**
+ * Fetched again after a change.
+ *
+ * @param {string} name
+ * @returns {Component<Deployment>}
+ */
 function pastOf(name) {
   const list = h("ol", { class: "changes" });
+  /** @type {(events: readonly ReturnType<typeof storyOf>[]) => void} */
   const show = keepList(
     list,
     ({ key }) => key,
@@ -216,7 +267,8 @@ function pastOf(name) {
       if (now === seen) return;
       seen = now;
       read(`deployments/${name}/events?consistency=local`).then(
-        (all) => show(all.slice(-happeningsMax).reverse().map(storyOf)),
+        (/** @type {DeploymentEvent[]} */ all) =>
+          show(all.slice(-happeningsMax).reverse().map(storyOf)),
         () => {
           seen = "";
         },
@@ -225,14 +277,19 @@ function pastOf(name) {
   };
 }
 
+/** @param {DeploymentEvent} happening */
 function storyOf(happening) {
   const { atMs, replica, state, text } = happening;
-  const turn = state === null ? null : `${memberName(happening.member)} ${state}`;
+  const turn = state === null ? null : `${memberName(happening.member ?? "")} ${state}`;
   const story = [turn, text].filter((part) => part !== null).join(": ");
   return { key: `${atMs} ${replica} ${story}`, atMs, text: story };
 }
 
-/** Fetched only while the user has them open. */
+/**
+ * Fetched only while the user has them open.
+ *
+ * @param {string} name
+ */
 function logsOf(name) {
   const text = h("pre", { tabindex: "0", role: "region", "aria-label": `Logs of ${name}` });
   const element = h("details", {}, h("summary", {}, "Recent logs"), text);
@@ -244,7 +301,7 @@ function logsOf(name) {
       askedMs = performance.now();
       readText(`deployments/${name}/logs`).then(
         (logs) => setText(text, logs),
-        (error) => setText(text, error.message),
+        (error) => setText(text, errorMessage(error)),
       );
     },
   };

@@ -1,17 +1,24 @@
 /** Deployments: what runs where, how it is and what happened last, and controls for users who may change it. */
+
 import { deployForm } from "./deploy.js";
 import { deploymentView } from "./deployment.js";
 import { h, keepList, setText } from "./dom.js";
+import { errorMessage } from "./format.js";
 import { machineList } from "./machines.js";
 import { question } from "./question.js";
-import { change, read } from "./read.js";
+import { ApiError, change, read } from "./read.js";
 import { onSession } from "./session.js";
 
+/** @import { Deployment, Machine, Member } from "../../browser/responses.ts" */
+/** @import { View } from "./dom.js" */
+
+/** @returns {View} */
 export function deployments() {
   const problem = h("p", { class: "problem", role: "status" });
   const content = contentView({ onChange: load });
   const title = h("h1", { class: "plain" }, "Deployments");
   const element = h("div", {}, title, problem, content.element);
+  /** @type {readonly Member[]} */
   let members = [];
   let mayChange = true;
   /** Once the user may not even read, asking again would not help. */
@@ -23,14 +30,22 @@ export function deployments() {
     if (isAsking || members.length === 0) return;
     isAsking = true;
     try {
-      const requests = ["deployments?consistency=local", "machines?consistency=local"].map(read);
-      const [all, machines] = await Promise.all(requests);
+      /** @type {[Deployment[], Machine[]]} */
+      const [all, machines] = await Promise.all([
+        read("deployments?consistency=local"),
+        read("machines?consistency=local"),
+      ]);
       content.show({ all, machines, members, mayChange });
       setText(problem, "");
     } catch (error) {
       mayLook = !isDenial(error);
       content.element.hidden = !mayLook;
-      setText(problem, error.status === 401 ? "Permissions are on: sign in." : error.message);
+      setText(
+        problem,
+        error instanceof ApiError && error.status === 401
+          ? "Permissions are on: sign in."
+          : errorMessage(error),
+      );
     }
     isAsking = false;
   }
@@ -53,7 +68,8 @@ export function deployments() {
   };
 }
 
-const isDenial = ({ status }) => status === 401 || status === 403;
+/** @param {unknown} error */
+const isDenial = (error) => error instanceof ApiError && [401, 403].includes(error.status);
 
 /** Finds out by a change that has no effect. */
 function askWhetherMayChange() {
@@ -67,12 +83,14 @@ function askWhetherMayChange() {
 const denial =
   'You may look, and change nothing: that takes the permission to write "dstack-cluster/deployments".';
 
+/** @param {{ onChange(): void }} options */
 function contentView({ onChange }) {
   const way = h("p");
   const rights = h("p", { class: "quiet" }, denial);
   const { element: dialog, ask } = question();
   const form = deployForm({ ask, onChange });
   const list = h("div");
+  /** @type {(items: readonly { deployment: Deployment, mayChange: boolean }[]) => void} */
   const show = keepList(
     list,
     ({ deployment }) => deployment.name,
@@ -83,6 +101,7 @@ function contentView({ onChange }) {
   const element = h("div", { hidden: "" }, way, ...parts, dialog);
   return {
     element,
+    /** @param {{ all: readonly Deployment[], machines: readonly Machine[], members: readonly Member[], mayChange: boolean }} data */
     show({ all, machines, members, mayChange }) {
       const known = members.flatMap(
         ({ wallet }) => machines.find(({ member }) => member === wallet) ?? [],
@@ -101,6 +120,7 @@ function contentView({ onChange }) {
   };
 }
 
+/** @param {readonly Machine[]} machines */
 function wayToBegin(machines) {
   const whys = [...new Set(machines.flatMap(({ reason }) => reason ?? []))];
   const why = whys.length === 0 ? "" : `: ${whys.join("; ")}`;

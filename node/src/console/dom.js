@@ -2,12 +2,32 @@
 
 import { shortOf } from "./format.js";
 
+/** @import { Report, Reports } from "../../browser/responses.ts" */
+
+/**
+ * @typedef {Record<string, ((event: Event) => unknown) | string | number | boolean | null>} Attributes
+ * @typedef {{ element: HTMLElement, update(report: Report, reports: Reports): void }} Panel A part of a view that shows the reports.
+ * @typedef {{ element: HTMLElement, update?(report: Report): void, open?(argument: string): unknown, silent?(): void }} View A tab of the console.
+ */
+
+/**
+ * An element, and the function that makes it show an item.
+ *
+ * @template Item
+ * @template {Element} [Root=HTMLElement]
+ * @typedef {{ element: Root, update(item: Item): void }} Component
+ */
+
 const svgTags = new Set(["svg", "g", "path", "circle", "line", "text"]);
 
 /**
- * @param {string} tag
- * @param {Record<string, unknown>} given attributes; functions are listeners, and what is null or false is left out
+ * Creates an HTML or SVG element.
+ *
+ * @template {keyof HTMLElementTagNameMap | keyof SVGElementTagNameMap} Tag
+ * @param {Tag} tag
+ * @param {Attributes} given functions become event listeners; null and false are omitted
  * @param {...(Node | string | null)} children
+ * @returns {Tag extends keyof HTMLElementTagNameMap ? HTMLElementTagNameMap[Tag] : SVGElement}
  */
 export function h(tag, given = {}, ...children) {
   const element = svgTags.has(tag)
@@ -18,15 +38,25 @@ export function h(tag, given = {}, ...children) {
     else setAttribute(element, name, value);
   }
   element.append(...children.filter((child) => child !== null));
-  return element;
+  return /** @type {ReturnType<typeof h<Tag>>} */ (element);
 }
 
+/**
+ * @param {Element} element
+ * @param {string} name
+ * @param {unknown} value
+ */
 export function setAttribute(element, name, value) {
   if (value === null || value === undefined || value === false) element.removeAttribute(name);
   else if (element.getAttribute(name) !== String(value)) element.setAttribute(name, String(value));
 }
 
-/** Screen readers and selections notice each write, even of an unchanged value. */
+/**
+ * Screen readers and selections notice each write, even of an unchanged value.
+ *
+ * @param {Element} element
+ * @param {string} text
+ */
 export function setText(element, text) {
   if (element.textContent !== text) element.textContent = text;
 }
@@ -34,9 +64,15 @@ export function setText(element, text) {
 /**
  * Keeps one child for each item, in order, so that a user who reads or has opened one does not lose it.
  *
- * @param make called once for each key: gives `{ element, update(item) }`
+ * @template Item
+ * @param {Element} parent
+ * @param {(item: Item, index: number) => unknown} keyOf
+ * @param {(item: Item) => Component<Item, Element>} make called once for each key: gives `{ element, update(item) }`
+ * @returns {(items: readonly Item[]) => void}
+ *
  */
 export function keepList(parent, keyOf, make) {
+  /** @type {Map<unknown, Component<Item, Element>>} */
   const known = new Map();
   return (items) => {
     const keys = new Set(items.map(keyOf));
@@ -56,13 +92,24 @@ export function keepList(parent, keyOf, make) {
   };
 }
 
-/** A wallet or a hash in short form. The user can open it to see all of it, and `details`. */
+/**
+ * A wallet or a hash in short form. The user can open it to see all of it, and `details`.
+ *
+ * @param {string} hash
+ * @param {string} label
+ * @param {...Node} details
+ */
 export function shortHash(hash, label, ...details) {
   const summary = h("summary", {}, label, h("code", {}, shortOf(hash)));
   return h("details", { class: "short-hash" }, summary, h("code", {}, hash), ...details);
 }
 
-/** A part of a page with its heading. */
+/**
+ * A part of a page with its heading.
+ *
+ * @param {string} title
+ * @param {...Node} children
+ */
 export function panel(title, ...children) {
   const id = `panel-${title.toLowerCase().replaceAll(/\W+/g, "-")}`;
   return h(
@@ -73,25 +120,39 @@ export function panel(title, ...children) {
   );
 }
 
-/** Names and values, in the order of both. */
+/**
+ * Names and values, in the order of both.
+ *
+ * @param {readonly string[]} names
+ */
 export function pairs(names) {
   const values = names.map(() => h("dd"));
   const rows = names.map((name, at) => h("div", {}, h("dt", {}, name), values[at]));
   return {
     element: h("dl", { class: "facts" }, ...rows),
+    /** @param {readonly string[]} texts */
     show(texts) {
       for (const [at, text] of texts.entries()) setText(values[at], text);
     },
   };
 }
 
-/** One figure with its name and a line that explains it. */
+/**
+ * One figure with its name and a line that explains it.
+ *
+ * @param {string} title
+ * @param {...Node} more
+ */
 export function tile(title, ...more) {
   const value = h("dd", { class: "value" });
   const note = h("dd", { class: "note" });
   const element = h("div", { class: "tile" }, h("dt", {}, title), value, note, ...more);
   return {
     element,
+    /**
+     * @param {string} text
+     * @param {string} rest
+     */
     show(text, rest) {
       setText(value, text);
       setText(note, rest);

@@ -3,18 +3,24 @@ import { benchmark } from "./benchmark.js";
 import { h, panel, setText } from "./dom.js";
 import { ask } from "./etcd.js";
 import { seated } from "./facts.js";
-import { linkOf, placeOf } from "./format.js";
+import { errorMessage, linkOf, placeOf } from "./format.js";
 import { memberName } from "./names.js";
 
+/** @import { Member, Report, Status } from "../../browser/responses.ts" */
+/** @import { Component, View } from "./dom.js" */
+
+/** @returns {View} */
 export function drills() {
-  const parts = [handOver(), benchmark()];
+  const transfer = handOver();
+  const parts = [transfer, benchmark()];
   const columns = h("div", { class: "columns two" }, ...parts.map(({ element }) => element));
   return {
     element: h("div", {}, h("h1", { class: "plain" }, "Drills"), columns),
-    update: (report) => parts[0].update(report),
+    update: transfer.update,
   };
 }
 
+/** @returns {Component<Report>} */
 function handOver() {
   const choice = h("select", { name: "successor" });
   const start = h("button", { class: "main" }, "Hand over");
@@ -28,10 +34,16 @@ function handOver() {
   const elsewhere = h("p");
   const about =
     "The leader has the contract name another member. It costs the gas of a transaction, so a member does it once in ten minutes.";
+  /** @type {readonly Member[]} */
   let members = [];
-  /** When the handover was requested, and who led then; null if none is under way. */
+  /**
+   * When the handover was requested, and who led then; null if none is under way.
+   *
+   * @type {{ sinceMs: number, from: string | undefined } | null}
+   */
   let drill = null;
 
+  /** @param {Event} event */
   async function submit(event) {
     event.preventDefault();
     drill = {
@@ -42,16 +54,19 @@ function handOver() {
     setText(statusLine, "Handing over…");
     try {
       const { members: known } = await ask("cluster/member/list", {});
-      const { endpoint } = members.find(({ wallet }) => wallet === choice.value);
+      const endpoint = members.find(({ wallet }) => wallet === choice.value)?.endpoint ?? "";
       const target = known.find(({ clientURLs }) => clientURLs.includes(endpoint));
+      if (target === undefined)
+        throw new Error("That member has left the cluster. Choose another.");
       await ask("maintenance/transfer-leadership", { targetID: target.ID });
     } catch (error) {
       drill = null;
-      setText(statusLine, error.message);
+      setText(statusLine, errorMessage(error));
     }
     start.disabled = false;
   }
 
+  /** @param {readonly Member[]} others */
   function offer(others) {
     const offered = [...choice.options].map(({ value, text }) => [value, text]);
     if (offered.join() === others.map(({ wallet, name }) => [wallet, name]).join()) return;
@@ -86,7 +101,12 @@ function handOver() {
   };
 }
 
-/** A page changes things at the node that served it, and only the leader hands over. */
+/**
+ * A page changes things at the node that served it, and only the leader hands over.
+ *
+ * @param {HTMLElement} element
+ * @param {Status["leader"]} leader
+ */
 function showWay(element, leader) {
   const text =
     leader === null ? "There is no leader to hand over." : "Only the leader hands over: ";

@@ -1,7 +1,15 @@
 /** The store, by etcd's JSON API at the node that served the page. Keys are bytes: base64 here, percent-coded in URLs. */
 import { credentials } from "./session.js";
 
-/** @throws Error whose message is for the user */
+/** @import { EtcdResponses } from "../../browser/responses.ts" */
+
+/**
+ * @template {keyof EtcdResponses} Path
+ * @param {Path} path
+ * @param {object} body
+ * @returns {Promise<EtcdResponses[Path]>}
+ * @throws Error whose message is for the user
+ */
 export async function ask(path, body) {
   let response;
   try {
@@ -18,12 +26,14 @@ export async function ask(path, body) {
   throw new Error(wordsFor[answer.message] ?? answer.message);
 }
 
+/** @type {Record<string, string>} */
 const wordsFor = {
   "etcdserver: user name is empty": "Permissions are on: sign in to see the store.",
   "etcdserver: permission denied": "This user may not do that.",
   "etcdserver: invalid auth token": "The session has ended: sign in again.",
 };
 
+/** @param {Uint8Array} bytes */
 export function toBase64(bytes) {
   let text = "";
   for (const byte of bytes) text += String.fromCharCode(byte);
@@ -31,9 +41,13 @@ export function toBase64(bytes) {
 }
 
 export const fromBase64 = (text = "") => Uint8Array.from(atob(text), (one) => one.charCodeAt(0));
+/** @param {string} text */
 export const bytesOf = (text) => new TextEncoder().encode(text);
 
-/** @returns null if the bytes are not text */
+/**
+ * @param {Uint8Array} bytes
+ * @returns null if the bytes are not text
+ */
 export function textOf(bytes) {
   try {
     return new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(bytes);
@@ -42,11 +56,17 @@ export function textOf(bytes) {
   }
 }
 
-/** Shows bytes that are not text as hex, as in the log. */
+/**
+ * Shows bytes that are not text as hex, as in the log.
+ *
+ * @param {Uint8Array} bytes
+ */
 export const shownAs = (bytes) =>
   textOf(bytes) ?? `0x${[...bytes].map((byte) => byte.toString(16).padStart(2, "0")).join("")}`;
 
+/** @param {Uint8Array} bytes */
 export function percentOf(bytes) {
+  /** @param {number} byte */
   const coded = (byte) => `%${byte.toString(16).padStart(2, "0")}`;
   return [...bytes]
     .map((byte) => {
@@ -56,6 +76,7 @@ export function percentOf(bytes) {
     .join("");
 }
 
+/** @param {string} text */
 export function fromPercent(text) {
   const parts = text.match(/%[0-9a-f]{2}|[^%]/gi) ?? [];
   return Uint8Array.from(
@@ -65,7 +86,11 @@ export function fromPercent(text) {
   );
 }
 
-/** etcd's range end for all keys that begin with `prefix`; a zero byte means all keys. */
+/**
+ * etcd's range end for all keys that begin with `prefix`; a zero byte means all keys.
+ *
+ * @param {Uint8Array} prefix
+ */
 export function endOf(prefix) {
   const last = prefix.findLastIndex((byte) => byte < 0xff);
   if (last < 0) return Uint8Array.of(0);
@@ -78,6 +103,9 @@ const own = bytesOf("dstack-cluster/");
 
 /**
  * The ranges of keys with `prefix`, from one key on. The cluster's own keys are left out unless the prefix names them.
+ *
+ * @param {Uint8Array} prefix
+ * @param {Uint8Array} from
  *
  * @returns `[from, to]` of each range, in their order
  */
@@ -95,6 +123,10 @@ export function rangesOf(prefix, from) {
   return [[isBefore(from, behind) ? behind : from, to]];
 }
 
+/**
+ * @param {Uint8Array} one
+ * @param {Uint8Array} other
+ */
 function isBefore(one, other) {
   const at = one.findIndex((byte, index) => byte !== other[index]);
   return at < 0 ? one.length < other.length : one[at] < (other[at] ?? -1);

@@ -2,39 +2,69 @@
 import { timeOf } from "./format.js";
 import { memberName, nameInSlot, nameList } from "./names.js";
 
+/** @import { Link, Mandate, Member, Report, Reports, Status } from "../../browser/responses.ts" */
+
+/**
+ * @typedef {(from: Member, to: Member) => Link | undefined} FindLink
+ */
+
 /** Members report several times a second. */
 const touchMs = 2_000;
 
+/** @param {Member} member */
 export const isHeard = ({ lastHeardMs }) => lastHeardMs !== null && lastHeardMs < touchMs;
 
-/** A member that is heard and has rejoined counts towards the quorum. */
+/**
+ * A member that is heard and has rejoined counts towards the quorum.
+ *
+ * @param {Member} member
+ */
 export const isInTouch = (member) =>
   isHeard(member) && (member.role === "leader" || member.role === "follower");
 
+/** @param {Report} report */
 export const seated = (report) => (report.members ?? []).filter(({ role }) => role !== "pending");
 
-/** How many more members may fail until nothing can be written; below 0: so many are missing. */
+/**
+ * How many more members may fail until nothing can be written; below 0: so many are missing.
+ *
+ * @param {Report} report
+ */
 export function spare(report) {
   const { quorum } = report.status;
   return quorum === null ? null : seated(report).filter(isInTouch).length - quorum;
 }
 
-/** Since when the leader has led, by the contract: milliseconds since the Unix epoch; null: not known. */
+/**
+ * Since when the leader has led, by the contract: milliseconds since the Unix epoch; null: not known.
+ *
+ * @param {Report} report
+ */
 export function ledSince({ status, mandates }) {
   const other = mandates.findIndex(({ leader }) => leader !== status.leader?.slot);
   const first = other < 0 ? mandates.at(-1) : mandates[other - 1];
   return first?.timeMs ?? null;
 }
 
-/** The leader is never behind, although its last report to a follower may be older than its last entries. */
-export const entriesBehind = ({ role, lagEntries }) => (role === "leader" ? 0 : lagEntries);
+/**
+ * The leader is never behind, although its last report to a follower may be older than its last entries.
+ *
+ * @param {Member} member
+ */
+export const entriesBehind = ({ role, lagEntries }) => (role === "leader" ? 0 : (lagEntries ?? 0));
 
-/** The member that lags most behind the commit index; null if none lags. */
+/**
+ * The member that lags most behind the commit index; null if none lags.
+ *
+ * @param {Report} report
+ * @returns {Member | null}
+ */
 export function slowest(report) {
   const lagging = seated(report).filter((member) => entriesBehind(member) > 0);
-  return lagging.sort((a, b) => b.lagEntries - a.lagEntries)[0] ?? null;
+  return lagging.sort((a, b) => entriesBehind(b) - entriesBehind(a))[0] ?? null;
 }
 
+/** @type {Partial<Record<Mandate["reason"], (mandate: Mandate, previous: Mandate | undefined) => string>>} */
 const beganBy = {
   genesis: () => "was the first leader",
   "no-confidence": ({ voterNames }) =>
@@ -43,13 +73,17 @@ const beganBy = {
   "cold-start": () => "leads after a restart of all members",
 };
 
-/** Newest first. Mandates that began because a member joined or left are not changes of leader. */
+/**
+ * Newest first. Mandates that began because a member joined or left are not changes of leader.
+ *
+ * @param {Report} report
+ */
 export function changesOfLeader(report) {
   // Members of earlier releases report only slots.
   const mandates = report.mandates.map((one) => ({
-    leaderName: nameInSlot(report, one.leader),
-    voterNames: one.voters.map((slot) => nameInSlot(report, slot)),
     ...one,
+    leaderName: one.leaderName ?? nameInSlot(report, one.leader),
+    voterNames: one.voterNames ?? one.voters.map((slot) => nameInSlot(report, slot)),
   }));
   return mandates.flatMap((one, at) => {
     const how = beganBy[one.reason]?.(one, mandates[at + 1]);
@@ -58,16 +92,22 @@ export function changesOfLeader(report) {
 }
 
 /**
- * @returns tells what one member says of its channel to another, of the channels that `/peers` has; undefined: it has
- * not said
+ * @param {Report} report
+ * @param {Reports} reports
+ * @returns {FindLink} tells what one member says of its channel to another, of the channels that `/peers` has; undefined: it has not said
  */
 export function channelsBy({ status, peers }, reports) {
   const words = new Map([...reports].map(([wallet, one]) => [wallet, one?.peers]));
-  words.set(status.node.wallet, peers);
+  if (status.node.wallet !== null) words.set(status.node.wallet, peers);
   return (from, to) => words.get(from.wallet)?.find(({ wallet }) => wallet === to.wallet);
 }
 
-/** One sentence for each part that is away, at this node or at others: the longest outage speaks for all. */
+/**
+ * One sentence for each part that is away, at this node or at others: the longest outage speaks for all.
+ *
+ * @param {Status} own
+ * @param {Reports} reports
+ */
 function outages(own, reports) {
   const others = [...reports.values()].flatMap((one) => one?.status ?? []);
   const statuses = [own, ...others.filter(({ node }) => node.wallet !== own.node.wallet)];
@@ -83,7 +123,17 @@ function outages(own, reports) {
   });
 }
 
-/** Warnings for the operator, as sentences. */
+/** @param {Pick<Member, "attested"> | { attested: undefined }} member */
+export function refusalReason({ attested }) {
+  return attested !== undefined && "reason" in attested ? attested.reason : "";
+}
+
+/**
+ * Warnings for the operator, as sentences.
+ *
+ * @param {Report} report
+ * @param {Reports} reports
+ */
 export function concerns({ status, health, members }, reports = new Map()) {
   const refused = (members ?? []).filter(({ attestation }) => attestation === "refused");
   return [
@@ -96,7 +146,7 @@ export function concerns({ status, health, members }, reports = new Map()) {
     status.attestation === undefined
       ? null
       : `The other members would not accept this node: ${status.attestation}`,
-    ...refused.map(({ name, attested }) => `The quote of ${name} is refused: ${attested.reason}`),
+    ...refused.map((member) => `The quote of ${member.name} is refused: ${refusalReason(member)}`),
   ]
     .filter((one) => one !== null)
     .map((one) => one[0].toUpperCase() + one.slice(1));

@@ -4,23 +4,39 @@ const numbers = new Intl.NumberFormat("en");
 const times = new Intl.DateTimeFormat(undefined, { timeStyle: "medium" });
 const days = new Intl.DateTimeFormat(undefined, { dateStyle: "medium", timeStyle: "medium" });
 
+/** @param {number} value */
 export const count = (value) => numbers.format(Math.round(value));
 
-/** Parts of one count. */
+/**
+ * Parts of one count.
+ *
+ * @param {number} cpu
+ */
 export const cores = (cpu) => `${cpu} ${cpu === 1 ? "core" : "cores"}`;
 
-/** "1 entry", "2 entries". */
+/**
+ * "1 entry", "2 entries".
+ *
+ * @param {number} value
+ * @param {string} one
+ * @param {string} many
+ */
 export function counted(value, one, many = `${one}s`) {
   return `${count(value)} ${value === 1 ? one : many}`;
 }
 
 const dayMs = 86_400_000;
 
+/** @param {number} ms */
 export function timeOf(ms) {
   return (Math.abs(Date.now() - ms) < dayMs / 2 ? times : days).format(ms);
 }
 
-/** Shows at most the two largest units, as long times need not be exact. */
+/**
+ * Shows at most the two largest units, as long times need not be exact.
+ *
+ * @param {number} ms
+ */
 export function duration(ms) {
   const seconds = Math.floor(Math.max(0, ms) / 1_000);
   if (seconds < 60) return `${seconds} s`;
@@ -31,23 +47,44 @@ export function duration(ms) {
   return `${Math.floor(hours / 24)} d ${hours % 24} h`;
 }
 
-/** "now", "12 s ago". */
+/**
+ * "now", "12 s ago".
+ *
+ * @param {number} ms
+ */
 export const ago = (ms) => (ms < 1_000 ? "now" : `${duration(ms)} ago`);
 
-/** The time of a round trip: "0.4 ms", "120 ms". */
+/**
+ * The time of a round trip: "0.4 ms", "120 ms".
+ *
+ * @param {number} ms
+ */
 export const latency = (ms) => `${ms < 10 ? ms.toFixed(1) : count(ms)} ms`;
 
-/** Members write their endpoints themselves: null if it is not a web address. */
+/**
+ * Members write their endpoints themselves: null if it is not a web address.
+ *
+ * @param {string} endpoint
+ */
 export const linkOf = (endpoint) => (/^https?:/.test(endpoint) ? endpoint : null);
 
-/** A member's endpoint without its scheme. */
+/**
+ * A member's endpoint without its scheme.
+ *
+ * @param {string | null} endpoint
+ */
 export function placeOf(endpoint) {
   return URL.parse(endpoint ?? "")?.host ?? "";
 }
 
 const unitDigits = 18;
 
-/** Formats an amount in a token's smallest unit. A `token` of null or zero is the chain's coin, shown exactly. */
+/**
+ * Formats an amount in a token's smallest unit. A `token` of null or zero is the chain's coin, shown exactly.
+ *
+ * @param {string} smallest
+ * @param {string | null} token
+ */
 export function amount(smallest, token) {
   if (token !== null && !/^0x0+$/.test(token)) {
     return `${numbers.format(BigInt(smallest))} of ${shortOf(token)}`;
@@ -56,7 +93,11 @@ export function amount(smallest, token) {
   return `${text} ${text === "1" ? "coin" : "coins"}`;
 }
 
-/** Formats an amount with 18 decimals exactly. */
+/**
+ * Formats an amount with 18 decimals exactly.
+ *
+ * @param {string} smallest
+ */
 export function units(smallest) {
   const digits = smallest.padStart(unitDigits + 1, "0");
   const whole = numbers.format(BigInt(digits.slice(0, -unitDigits)));
@@ -64,11 +105,23 @@ export function units(smallest) {
   return rest === "" ? whole : `${whole}.${rest}`;
 }
 
-/** By token. */
+/**
+ * By token.
+ *
+ * @param {Readonly<Record<string, string>>} all
+ */
 export function amounts(all) {
   const some = Object.entries(all).filter(([, value]) => value !== "0");
   return some.map(([token, value]) => amount(value, token)).join(", ") || "nothing";
 }
 
-/** Enough of an address to tell it from others on the page. */
+/**
+ * Enough of an address to tell it from others on the page.
+ *
+ * @param {string} address
+ */
 export const shortOf = (address) => `${address.slice(0, 6)}…${address.slice(-4)}`;
+
+/** @param {unknown} error an Error, or a plain object from a wallet */
+export const errorMessage = (error) =>
+  String(/** @type {{ message?: unknown }} */ (error)?.message ?? error);

@@ -6,22 +6,35 @@ import { proposalView } from "./proposal.js";
 import { read } from "./read.js";
 import { liveTable } from "./table.js";
 
+/** @import { Governance, Proposal } from "../../browser/responses.ts" */
+/** @import { View } from "./dom.js" */
+/** @import { Columns } from "./table.js" */
+
+/**
+ * @typedef {{ [Part in keyof Governance]: NonNullable<Governance[Part]> }} ActiveGovernance
+ */
+
 /** The limit applies to finished proposals only: voters must see all others. */
 const shownMax = 20;
 const goingOn = new Set(["pending", "active", "succeeded", "queued"]);
 
+/** @returns {View} */
 export function governance() {
   const empty = howToBegin();
   const [top, parameters] = [figures(), parameterTable()];
   const list = h("div");
   const none = h("p", { class: "quiet" }, "Nothing was proposed yet.");
+  /** @type {(proposals: readonly Proposal[]) => void} */
   const show = keepList(list, ({ id }) => id, proposalView);
   const content = h("div", { hidden: "" }, top.element, none, list, parameters.element);
 
   async function ask() {
-    const requests = ["governance?consistency=local", "governance/proposals?consistency=local"];
-    const [state, proposals] = await Promise.all(requests.map(read));
-    const isGoverned = Object.values(state).every((part) => part !== null);
+    /** @type {[Governance, Proposal[]]} */
+    const [state, proposals] = await Promise.all([
+      read("governance?consistency=local"),
+      read("governance/proposals?consistency=local"),
+    ]);
+    const isGoverned = isActive(state);
     empty.hidden = isGoverned;
     content.hidden = !isGoverned;
     if (!isGoverned) return;
@@ -32,6 +45,14 @@ export function governance() {
   }
 
   return livePage({ title: "Governance", parts: [empty, content], ask });
+}
+
+/**
+ * @param {Governance} state
+ * @returns {state is ActiveGovernance}
+ */
+function isActive(state) {
+  return Object.values(state).every((part) => part !== null);
 }
 
 function howToBegin() {
@@ -46,7 +67,12 @@ function figures() {
   const tiles = [open, staked, rewards].map((one) => one.element);
   return {
     element: h("dl", { class: "tiles" }, ...tiles),
+    /**
+     * @param {ActiveGovernance} state
+     * @param {readonly Proposal[]} proposals
+     */
     update({ supply, stakes }, proposals) {
+      /** @param {Proposal} proposal */
       const isOpen = ({ phase }) => phase === "active";
       open.show(
         count(proposals.filter(isOpen).length),
@@ -62,11 +88,13 @@ function figures() {
 }
 
 function parameterTable() {
+  /** @type {Columns<[string, number]>} */
   const columns = { Parameter: ([name]) => name, Value: ([, value]) => count(value) };
   const table = liveTable({ title: "Parameters", columns, keyOf: ([name]) => name });
   const title = h("h2", { id: "parameters" }, "Parameters in force");
   return {
     element: h("section", { "aria-labelledby": "parameters" }, title, table.element),
+    /** @param {ActiveGovernance} state */
     update: ({ parameters }) => table.show(Object.entries(parameters)),
   };
 }

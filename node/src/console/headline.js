@@ -3,16 +3,24 @@ import { isHeard, isInTouch, ledSince, seated, spare } from "./facts.js";
 import { counted, duration } from "./format.js";
 import { memberName } from "./names.js";
 
+/** @import { Report, Reports, Status } from "../../browser/responses.ts" */
+
 /**
- * @param reports each member's own report (views.js)
- * @returns `tone` is one of "good", "warn", "bad"; `more` may change from second to second
+ * @typedef {{ tone: "good" | "warn" | "bad", text: string, more: string }} Headline
+ */
+
+/**
+ * @param {Report} report
+ * @param {Reports} reports each member's own report (views.js)
+ * @returns {Headline} `more` may change from second to second
+ *
  */
 export function headline(report, reports) {
   const { status, health, members } = report;
-  if (status.leader !== null && health.ok) return withLeader(report);
+  if (status.leader !== null && health.ok) return withLeader(report, status.leader.wallet);
   const elsewhere = leaderElsewhere(status, reports);
   // While members elect another leader they hear each other.
-  if (elsewhere !== null && spare(report) < 0) {
+  if (elsewhere !== null && (spare(report) ?? 0) < 0) {
     const more = `the others follow ${memberName(elsewhere)}`;
     return { tone: "bad", text: "This node is cut off", more };
   }
@@ -22,8 +30,13 @@ export function headline(report, reports) {
   return withoutLeader(report);
 }
 
-function withLeader(report) {
-  const leads = `${memberName(report.status.leader.wallet)} leads`;
+/**
+ * @param {Report} report
+ * @param {string} leader
+ * @returns {Headline}
+ */
+function withLeader(report, leader) {
+  const leads = `${memberName(leader)} leads`;
   const all = seated(report);
   const missing = all.filter((member) => !isInTouch(member));
   if (missing.length === 0) {
@@ -32,7 +45,7 @@ function withLeader(report) {
     return { tone: "good", text: leads, more };
   }
   const share = `${missing.length} of ${all.length}`;
-  const left = spare(report);
+  const left = spare(report) ?? 0;
   // The leader serves, so it reaches members that this node does not.
   if (left < 0) return { tone: "warn", text: `This node cannot reach ${share}`, more: leads };
   const state = missing.every(isHeard) ? "recovering" : "down";
@@ -40,11 +53,15 @@ function withLeader(report) {
   return { tone: "warn", text: `${share} ${state}: ${risk} writes`, more: leads };
 }
 
+/**
+ * @param {Report} report
+ * @returns {Headline}
+ */
 function withoutLeader(report) {
   const { quorum, chain } = report.status;
   const all = seated(report);
   const heard = all.filter(isHeard).length;
-  if (heard < quorum) {
+  if (quorum !== null && heard < quorum) {
     const text = `${all.length - heard} of ${all.length} down: writes have stopped`;
     return { tone: "bad", text, more: `a quorum is ${counted(quorum, "member")}` };
   }
@@ -55,7 +72,12 @@ function withoutLeader(report) {
   return { tone: "bad", text: "No leader", more };
 }
 
-/** The wallet of the leader that a quorum of members reports; null if there is none. */
+/**
+ * The wallet of the leader that a quorum of members reports; null if there is none.
+ *
+ * @param {Status} status
+ * @param {Reports} reports
+ */
 function leaderElsewhere(status, reports) {
   const named = [...reports.values()].flatMap((one) =>
     one?.health.ok ? (one.status.leader?.wallet ?? []) : [],

@@ -4,6 +4,12 @@ import { ask, fromBase64, shownAs, toBase64 } from "./etcd.js";
 import { count, timeOf } from "./format.js";
 import { credentials } from "./session.js";
 
+/** @import { KeyValue, LogEntry } from "../../browser/responses.ts" */
+
+/**
+ * @typedef {KeyValue & { from: number, entry: (LogEntry & { author: string | undefined }) | undefined }} Version
+ */
+
 const stepsMax = 12;
 const pageSize = 1_000;
 const pagesMax = 5;
@@ -11,15 +17,19 @@ const pagesMax = 5;
 /**
  * Newest first, back to where the key was created or the store compacted.
  *
- * @param held what the store has of the key
- * @param revision the store's revision when it was read
+ * @param {Uint8Array} key
+ * @param {KeyValue} held what the store has of the key
+ * @param {number} revision the store's revision when it was read
+ * @returns {Promise<Version[]>}
+ *
+ *
  */
 export async function historyOf(key, held, revision) {
   const past = [held];
-  while (past.length < stepsMax && past.at(-1).version !== "1") {
-    const before = String(BigInt(past.at(-1).mod_revision) - 1n);
+  while (past.length < stepsMax && past[past.length - 1].version !== "1") {
+    const before = String(BigInt(past[past.length - 1].mod_revision) - 1n);
     const range = { key: toBase64(key), revision: before, serializable: true };
-    const { kvs = [] } = await ask("kv/range", range).catch(() => ({}));
+    const { kvs = [] } = await ask("kv/range", range).catch(() => ({ kvs: [] }));
     if (kvs.length === 0) break;
     past.push(kvs[0]);
   }
@@ -36,7 +46,11 @@ export async function historyOf(key, held, revision) {
 /**
  * Entries of the log that put this key, newest first, up to where it was deleted.
  *
- * @param since entries at the end of the log that are later
+ * @param {string} name
+ * @param {number} wanted
+ * @param {number} since entries at the end of the log that are later
+ *
+ *
  * @returns `from`: how far back the log was read
  */
 async function writesOf(name, wanted, since) {
@@ -51,17 +65,22 @@ async function writesOf(name, wanted, since) {
       if (writes.some((write) => write.delete === name)) return { written, from };
       const put = writes.find((write) => write.put === name);
       if (put !== undefined)
-        written.push({ ...entry, value: put.value, author: entry.content.author });
+        written.push({ ...entry, value: put.value, author: entry.content?.author });
     }
   }
   return { written, from };
 }
 
+/** @param {number} index */
 async function entriesBefore(index) {
   const from = Math.max(1, index - pageSize);
   return index <= 1 ? [] : (await logPage(`from=${from}&limit=${index - from}`)).entries;
 }
 
+/**
+ * @param {string} range
+ * @returns {Promise<{ entries: LogEntry[], lastIndex: number }>}
+ */
 async function logPage(range) {
   const response = await fetch(`log?${range}`, { headers: credentials() });
   return response.ok ? await response.json() : { entries: [], lastIndex: 0 };
@@ -82,6 +101,7 @@ export function historyTable() {
   );
   return {
     element,
+    /** @param {readonly Version[]} past */
     show(past) {
       element.hidden = past.length === 0;
       body.replaceChildren(...past.map(row));
@@ -89,6 +109,7 @@ export function historyTable() {
   };
 }
 
+/** @param {Version} version */
 function row({ mod_revision: revision, value, entry, from }) {
   const when =
     entry === undefined
@@ -97,7 +118,7 @@ function row({ mod_revision: revision, value, entry, from }) {
   return h(
     "tr",
     {},
-    h("td", {}, count(revision)),
+    h("td", {}, count(Number(revision))),
     h("td", {}, when),
     h("td", {}, entry?.author ?? "–"),
     h("td", {}, shownAs(fromBase64(value)).slice(0, 200)),

@@ -4,8 +4,12 @@ import { amount, cores, count, duration, shortOf, timeOf } from "./format.js";
 import { read } from "./read.js";
 import { liveTable } from "./table.js";
 
+/** @import { Job, JobEvent, JobStats } from "../../browser/responses.ts" */
+/** @import { Columns } from "./table.js" */
+
 const listedMax = 20;
 const atWork = new Set(["preparing", "running"]);
+/** @type {Record<string, string>} */
 const tones = {
   running: "lead",
   confirmed: "good",
@@ -15,10 +19,14 @@ const tones = {
   expired: "bad",
 };
 
-/** @param whose an address, or null */
+/** @param {string | null} whose an address, or null */
 const workerLink = (whose) =>
   whose === null ? "–" : { text: shortOf(whose), href: `#jobs/${whose}` };
 
+/** @param {Job} job */
+const formatReward = ({ reward, token }) => (reward === "0" ? "–" : amount(reward, token));
+
+/** @type {Columns<Job>} */
 const columns = {
   Job: ({ id }) => ({ text: id, href: `#jobs/${id}` }),
   State: ({ status, isPostponed }) => ({
@@ -29,16 +37,21 @@ const columns = {
     atWork.has(status) ? { text: `${Math.round(progress)} %`, share: progress } : "–",
   Age: ({ createdMs }) => duration(Date.now() - createdMs),
   Worker: ({ worker }) => workerLink(worker),
-  Reward: ({ reward, token }) => (reward === "0" ? "–" : amount(reward, token)),
+  Reward: formatReward,
 };
 
-/** @param onChoice called when another state is to be shown */
+/**
+ * `onChoice`: called when another state is to be shown.
+ *
+ * @param {{ onChoice(): void }} options
+ */
 export function jobList({ onChoice }) {
   const table = liveTable({ title: "Jobs", columns, keyOf: ({ id }) => id });
   const rest = h("p", { class: "quiet rest" });
   const choices = h("div", { class: "choices", role: "group", "aria-label": "State" });
   /** "": the newest of any. */
   let chosen = "";
+  /** @type {(states: readonly { state: string, many: number }[]) => void} */
   const offer = keepList(
     choices,
     ({ state }) => state,
@@ -60,6 +73,7 @@ export function jobList({ onChoice }) {
   const element = h("section", { "aria-label": "Jobs" }, choices, table.element, rest);
   return {
     element,
+    /** @param {JobStats} stats */
     async load({ jobs, byStatus }) {
       element.hidden = jobs === 0;
       const states = Object.entries(byStatus).map(([state, many]) => ({ state, many }));
@@ -68,9 +82,11 @@ export function jobList({ onChoice }) {
         ...states.filter(({ state, many }) => many > 0 || state === chosen),
       ]);
       const requested = chosen;
-      const all = requested === "" ? jobs : byStatus[requested];
+      const all =
+        requested === "" ? jobs : (states.find(({ state }) => state === requested)?.many ?? 0);
       const skip = Math.max(0, all - listedMax);
       const filter = requested === "" ? "" : `&status=${requested}`;
+      /** @type {Job[]} */
       const found = await read(`jobs?consistency=local&limit=${listedMax}&skip=${skip}${filter}`);
       if (requested !== chosen) return;
       table.show(found.reverse());
@@ -79,17 +95,22 @@ export function jobList({ onChoice }) {
   };
 }
 
+/** @param {number} all */
 function restOf(all) {
   if (all === 0) return "No job is in this state any more.";
   return all > listedMax ? `The newest ${listedMax} of ${count(all)}.` : "";
 }
 
+/** @type {Record<string, (job: Job) => string>} */
 const facts = {
   State: ({ status, attempt }) => (attempt > 1 ? `${status}, attempt ${attempt}` : status),
   "Waits for": ({ after = [], notBefore }) =>
     [...after, ...(notBefore ? [timeOf(1_000 * notBefore)] : [])].join(", ") || "–",
   Creator: ({ creator }) => creator,
-  "Image or module": ({ image, module }) => image ?? module ?? "its description is not here yet",
+  "Image or module": (job) =>
+    ("image" in job ? job.image : undefined) ??
+    ("module" in job ? job.module : undefined) ??
+    "its description is not here yet",
   Requirements: ({ requirements: needs }) =>
     needs === null ? "–" : `${cores(needs.cpu)}, ${count(needs.memoryMb)} MiB`,
   "Matching results": ({ replication, submittedBy, status }) =>
@@ -97,13 +118,14 @@ const facts = {
       ? "–"
       : `${submittedBy.length} answered; ${replication} have to come to the same${status === "open" ? ", and another one is awaited" : ""}`,
   Deadline: ({ deadline }) => timeOf(1_000 * deadline),
-  Reward: columns.Reward,
+  Reward: formatReward,
   Settled: ({ chain }) => (chain === null ? "–" : (chain.closedIn ?? "not by the contract yet")),
   Quality: ({ quality }) => (quality === null ? "–" : `${quality} of 100`),
   "Disputed because": ({ disputeReason }) => disputeReason ?? "–",
   "Last error": ({ lastError }) => lastError ?? "–",
 };
 
+/** @type {Record<string, string>} */
 const words = {
   created: "asked for",
   funded: "funded on the chain",
@@ -120,6 +142,7 @@ const words = {
 };
 const blamed = new Set(["failed", "lost", "rejected", "reverted"]);
 
+/** @param {JobEvent} jobEvent */
 function story({ event, from, error, by, reason }) {
   if (reason !== undefined) return `offered by ${reason}`;
   if (event === "cancelled" && by === null) return `called off: ${error}`;
@@ -128,6 +151,7 @@ function story({ event, from, error, by, reason }) {
   return blamed.has(event) && error !== null ? `${text}: ${error}` : text;
 }
 
+/** @type {Columns<JobEvent>} */
 const past = {
   Time: ({ atMs }) => timeOf(atMs),
   Event: story,
@@ -140,6 +164,7 @@ export function jobView() {
   const title = h("h2", { tabindex: "-1" });
   const about = pairs(Object.keys(facts));
   const files = h("ul", { class: "files", "aria-label": "Result" });
+  /** @type {(files: readonly { cid: string, name: string }[]) => void} */
   const showFiles = keepList(
     files,
     ({ cid, name }) => `${cid}/${name}`,
@@ -153,9 +178,11 @@ export function jobView() {
   const left = h("div", {}, about.element, files, output.element);
   const columnsOf = h("div", { class: "columns two" }, left, h("div", {}, history.element));
   const element = h("section", { class: "opened", hidden: "" }, title, columnsOf);
+  /** @type {string | null} */
   let id = null;
   return {
     element,
+    /** @param {string} name */
     choose(name) {
       id = /^[cj]\d+$/.test(name) ? name : null;
       element.hidden = id === null;
@@ -164,6 +191,7 @@ export function jobView() {
     focus: () => id !== null && title.focus(),
     async load() {
       if (id === null) return;
+      /** @type {[Job, JobEvent[]]} */
       const [job, rows] = await Promise.all([read(`jobs/${id}`), read(`jobs/${id}/events`)]);
       setText(title, `Job ${job.id}`);
       about.show(Object.values(facts).map((factOf) => factOf(job)));
@@ -178,23 +206,29 @@ export function jobView() {
 function outputView() {
   const text = h("pre");
   const element = h("details", { toggle: fetchText }, h("summary", {}, "Output"), text);
+  /** @type {string | null} */
   let id = null;
   let hasResult = false;
 
   async function fetchText() {
     if (!element.open) return;
-    const said = await read(`jobs/${id}/${hasResult ? "output" : "log"}`).catch(() => ({}));
+    /** @type {{ output?: string, text?: string }} */
+    const said = await read(`jobs/${id}/${hasResult ? "output" : "log"}`).catch(() => ({
+      text: "",
+    }));
     const none = hasResult ? "Nothing." : "Nothing so far, or its worker does not share it.";
     setText(text, said.output || said.text || none);
   }
 
   return {
     element,
+    /** @param {string | null} next */
     choose(next) {
       if (next === id) return;
       id = next;
       element.open = false;
     },
+    /** @param {Job} job */
     async show({ attempt, exitCode }) {
       element.hidden = attempt === 0;
       if (hasResult && exitCode !== null) return;

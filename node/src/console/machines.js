@@ -4,6 +4,14 @@ import { cores, count } from "./format.js";
 import { memberName } from "./names.js";
 import { liveTable } from "./table.js";
 
+/** @import { Deployment, Machine } from "../../browser/responses.ts" */
+/** @import { Columns } from "./table.js" */
+
+/**
+ * @typedef {{ cpu: number, memoryMb: number }} Resources
+ */
+
+/** @type {Columns<Machine & { runs: string }>} */
 const columns = {
   Member: ({ member }) => memberName(member),
   Deployments: ({ lost, runs }) => (lost ? "–" : runs || "nothing"),
@@ -17,10 +25,13 @@ const columns = {
   },
 };
 
+/**
+ * @param {Resources} capacity
+ * @param {Resources} used
+ */
 function leftOf(capacity, used) {
-  const [cpu, memoryMb] = ["cpu", "memoryMb"].map((resource) =>
-    Math.max(0, capacity[resource] - used[resource]),
-  );
+  const cpu = Math.max(0, capacity.cpu - used.cpu);
+  const memoryMb = Math.max(0, capacity.memoryMb - used.memoryMb);
   const hundredths = Math.round(100 * cpu) / 100;
   return `${hundredths} of ${cores(capacity.cpu)}, ${count(memoryMb)} of ${count(capacity.memoryMb)} MiB`;
 }
@@ -30,8 +41,13 @@ export function machineList() {
   const title = h("h2", { id: "machines" }, "Machines");
   return {
     element: h("section", { "aria-labelledby": "machines" }, title, table.element),
+    /**
+     * @param {readonly Machine[]} machines
+     * @param {readonly Deployment[]} deployments
+     */
     show(machines, deployments) {
       const replicas = deployments.flatMap((deployment) => deployment.replicas);
+      /** @param {string} member */
       const runsAt = (member) => {
         const here = replicas.filter((each) => each.member === member && each.state !== "lost");
         const names = Map.groupBy(here, ({ deployment }) => deployment);

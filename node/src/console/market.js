@@ -13,6 +13,10 @@ import { scheduleList } from "./schedules.js";
 import { settlement } from "./settlement.js";
 import { workerList, workerView } from "./workers.js";
 
+/** @import { JobStats } from "../../browser/responses.ts" */
+/** @import { View } from "./dom.js" */
+
+/** @returns {View} */
 export function market() {
   const empty = howToBegin();
   const top = figures();
@@ -23,6 +27,7 @@ export function market() {
   const parts = [top, ...opened, jobs, placement(), scheduleList(), workers, settlement()];
 
   async function ask() {
+    /** @type {JobStats} */
     const overview = await read("jobs/stats/overview");
     empty.hidden = overview.jobs > 0;
     await Promise.all(parts.map((part) => part.load(overview)));
@@ -49,8 +54,9 @@ export function market() {
   };
 }
 
-/** @returns tells whether anything has happened to a job since it was asked last; unseen, the page listens to nothing */
+/** @returns {(isVisible: boolean) => boolean} tells whether anything has happened to a job since it was asked last; unseen, the page listens to nothing */
 function changesOfJobs() {
+  /** @type {EventSource | null} */
   let source = null;
   let changed = false;
   const note = () => {
@@ -76,14 +82,22 @@ function howToBegin() {
   return h("p", { hidden: "" }, "Nobody has asked for a job here yet. ", command, rest);
 }
 
-/** How many jobs had a worker as soon as their tiers promise; and what workers had to do, most of whom may have left. */
+/**
+ * How many jobs had a worker as soon as their tiers promise; and what workers had to do, most of whom may have left.
+ *
+ * @param {JobStats["promises"]} promises
+ * @param {JobStats["capacity"]} capacity
+ * @returns {[string, string]}
+ */
 export function promptness(promises, { usedShare }) {
+  /** @param {"kept" | "broken"} what */
   const total = (what) => Object.values(promises).reduce((sum, counts) => sum + counts[what], 0);
   const [kept, broken] = [total("kept"), total("broken")];
   const use = usedShare === null ? "" : `workers were ${percent(usedShare)} busy in 30 days`;
   return [kept + broken === 0 ? "–" : percent(kept / (kept + broken)), use];
 }
 
+/** @param {number} share */
 const percent = (share) => `${Math.round(100 * share)} %`;
 
 function figures() {
@@ -93,6 +107,7 @@ function figures() {
   const element = h("dl", { class: "tiles" }, ...tiles);
   return {
     element,
+    /** @param {JobStats} stats */
     load({ jobs, byStatus, promises, queue, capacity, ...rest }) {
       const { confirmedShare: share, confirmedAfterMsMean: tookMs, ...money } = rest;
       element.hidden = jobs === 0;

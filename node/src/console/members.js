@@ -5,6 +5,14 @@ import { entriesBehind, isHeard, isInTouch } from "./facts.js";
 import { ago, count, linkOf, placeOf } from "./format.js";
 import { memberName } from "./names.js";
 
+/** @import { Measurements, Member, Report, Reports } from "../../browser/responses.ts" */
+/** @import { Verdict } from "./attestation.js" */
+/** @import { Component, Panel } from "./dom.js" */
+
+/**
+ * @typedef {{ member: Member, contract: Report["contract"], own: Report | null | undefined, verdict: Verdict, wallet: string }} MemberRow
+ */
+
 const columns = [
   "Member",
   "Token",
@@ -17,8 +25,13 @@ const columns = [
   "Attestation",
 ];
 
+/**
+ * @param {Reports} reports
+ * @returns {Panel}
+ */
 export function membersTable(reports) {
   const body = h("tbody", { role: "rowgroup" });
+  /** @type {(rows: readonly MemberRow[]) => void} */
   const show = keepList(body, ({ wallet }) => wallet, memberRow);
   const heads = columns.map((name) => h("th", { scope: "col", role: "columnheader" }, name));
   const table = h(
@@ -45,6 +58,10 @@ export function membersTable(reports) {
   };
 }
 
+/**
+ * @param {MemberRow} row
+ * @returns {Component<MemberRow>}
+ */
 function memberRow({ member: { wallet } }) {
   // ARIA roles are set explicitly: in a narrow window rows become cards, and some browsers then forget them.
   const cells = columns.slice(1).map((name) => h("td", { role: "cell", "data-name": name }));
@@ -77,13 +94,21 @@ function memberRow({ member: { wallet } }) {
   };
 }
 
+/**
+ * @param {Member} member
+ * @returns {[string, string]}
+ */
 function roleOf(member) {
   const { role } = member;
-  if (isInTouch(member)) return [role, role === "leader" ? "lead" : "good"];
+  if (role !== null && isInTouch(member)) return [role, role === "leader" ? "lead" : "good"];
   if (role === "pending") return ["waiting", "warn"];
   return isHeard(member) && role !== null ? [role, "warn"] : ["unreachable", "bad"];
 }
 
+/**
+ * @param {Member} member
+ * @param {Report["contract"]} state
+ */
 function standing({ slot, role }, state) {
   if (role === "pending") return "waits to be admitted";
   if (state?.revoked.includes(slot)) return "revoked";
@@ -91,6 +116,7 @@ function standing({ slot, role }, state) {
   return state?.leader === slot ? "leader" : "member";
 }
 
+/** @param {Report | null | undefined} own */
 function ownView(own) {
   if (own === undefined) return "…";
   if (own === null) return "no response";
@@ -98,12 +124,18 @@ function ownView(own) {
   return leader === null || !own.health.ok ? "none" : `${memberName(leader.wallet)}, term ${term}`;
 }
 
+/** @param {Member} member */
 function heardOf({ attestation, lastHeardMs }) {
   if (attestation === "self") return "this node";
   return lastHeardMs === null ? "never" : ago(lastHeardMs);
 }
 
-/** The members' combined verdict, with details that the user can open. */
+/**
+ * The members' combined verdict, with details that the user can open.
+ *
+ * @param {Element} cell
+ * @returns {(verdict: Verdict) => void}
+ */
 function attestationCell(cell) {
   const badge = h("span", { class: "badge" });
   const list = h("dl", { class: "evidence hash" });
@@ -123,6 +155,7 @@ function attestationCell(cell) {
   };
 }
 
+/** @param {Measurements} measurements */
 function evidence({ composeHash, osImageHash, deviceId }) {
   return [
     ["Compose hash", composeHash],

@@ -3,6 +3,18 @@ import { h, keepList, panel, setAttribute, setText } from "./dom.js";
 import { channelsBy } from "./facts.js";
 import { ago, latency } from "./format.js";
 
+/** @import { Link, Member } from "../../browser/responses.ts" */
+/** @import { Component, Panel } from "./dom.js" */
+/** @import { FindLink } from "./facts.js" */
+
+/**
+ * @typedef {{ member: Member, key: string, x: number, y: number }} Vertex
+ * @typedef {{ a: Vertex, b: Vertex, key: string, state: string, ms: number | null }} Edge
+ * @typedef {{ name?: string, text?: string, note?: string, tone?: string }} MatrixCell
+ * @typedef {{ element: Element, show(members: readonly Member[], findLink: FindLink): void }} Diagram
+ */
+
+/** @returns {Panel} */
 export function mesh() {
   const parts = [ring(), matrix()];
   const element = panel(
@@ -24,11 +36,16 @@ const radius = 100;
 /** With more members, numbers on the lines would cover one another. */
 const labelledMax = 5;
 
+/** @returns {Diagram} */
 function ring() {
   const [lines, labels, seats] = [h("g"), h("g"), h("g")];
+  /** @param {{ key: string }} item */
   const keyOf = ({ key }) => key;
+  /** @type {(items: readonly (Edge & { scale: number })[]) => void} */
   const showLines = keepList(lines, keyOf, line);
+  /** @type {(items: readonly Edge[]) => void} */
   const showLabels = keepList(labels, keyOf, label);
+  /** @type {(items: readonly Vertex[]) => void} */
   const showSeats = keepList(seats, keyOf, seat);
   const element = h("svg", { class: "ring", "aria-hidden": "true" }, lines, labels, seats);
   return {
@@ -45,6 +62,7 @@ function ring() {
         placed.slice(at + 1).map((b) => ({ a, b, key: a.key + b.key, ...between(a, b, channel) })),
       );
       // Cut links are drawn on top, and many lines leave room between them.
+      /** @param {{ state: string }} edge */
       const isCut = ({ state }) => Number(state === "cut");
       const scale = Math.min(1, labelledMax / members.length);
       const drawn = pairs.toSorted((a, b) => isCut(a) - isCut(b));
@@ -55,7 +73,13 @@ function ring() {
   };
 }
 
-/** A link as both of its members report it, the worse report first. */
+/**
+ * A link as both of its members report it, the worse report first.
+ *
+ * @param {Vertex} first
+ * @param {Vertex} second
+ * @param {FindLink} channel
+ */
 function between({ member: a }, { member: b }, channel) {
   const words = [channel(a, b), channel(b, a)].filter((word) => word !== undefined);
   if (words.length === 0) return { state: "unknown", ms: null };
@@ -64,6 +88,7 @@ function between({ member: a }, { member: b }, channel) {
   return { state: "up", ms: measured.length === 0 ? null : Math.max(...measured) };
 }
 
+/** @returns {Component<Edge & { scale: number }, Element>} */
 function line() {
   const element = h("line");
   return {
@@ -79,6 +104,7 @@ function line() {
   };
 }
 
+/** @returns {Component<Edge, Element>} */
 function label() {
   const element = h("text");
   return {
@@ -95,6 +121,7 @@ function label() {
 /** Longer names would leave the drawing. */
 const nameLengthMax = 10;
 
+/** @returns {Component<Vertex, Element>} */
 function seat() {
   const circle = h("circle", { r: 7 });
   const text = h("text");
@@ -110,14 +137,24 @@ function seat() {
   };
 }
 
-/** Each row has one member's report of its links to the others. */
+/**
+ * Each row has one member's report of its links to the others.
+ *
+ * @returns {Diagram}
+ */
 function matrix() {
   const [heads, body] = [h("tr"), h("tbody")];
+  /**
+   * @param {unknown} _
+   * @param {number} at
+   */
   const byPlace = (_, at) => at;
+  /** @type {(names: readonly string[]) => void} */
   const showHeads = keepList(heads, byPlace, () => {
     const element = h("th", { scope: "col" });
-    return { element, update: (name) => setText(element, name) };
+    return { element, update: (/** @type {string} */ name) => setText(element, name) };
   });
+  /** @type {(rows: readonly (readonly MatrixCell[])[]) => void} */
   const showRows = keepList(body, byPlace, () => {
     const element = h("tr");
     return { element, update: keepList(element, byPlace, cell) };
@@ -139,6 +176,10 @@ function matrix() {
   };
 }
 
+/**
+ * @param {Link | undefined} channel
+ * @returns {MatrixCell}
+ */
 function wordsFor(channel) {
   if (channel === undefined) return { text: "no response" };
   const { connected, roundTripMs, lastHeardMs } = channel;
@@ -147,15 +188,19 @@ function wordsFor(channel) {
   return { text: "cut off", note, tone: "bad" };
 }
 
+/**
+ * @param {MatrixCell} content
+ * @returns {Component<MatrixCell>}
+ */
 function cell({ name }) {
   if (name !== undefined) {
     const element = h("th", { scope: "row" });
-    return { element, update: (member) => setText(element, member.name) };
+    return { element, update: (member) => setText(element, member.name ?? "") };
   }
   const [badge, more] = [h("span", { class: "badge" }), h("span", { class: "quiet" })];
   return {
     element: h("td", {}, badge, " ", more),
-    update({ text, note = "", tone }) {
+    update({ text = "", note = "", tone }) {
       setText(badge, text);
       setAttribute(badge, "data-tone", tone);
       setText(more, note);

@@ -6,11 +6,20 @@
  */
 import { shortOf } from "./format.js";
 
+/** @import { Report } from "../../browser/responses.ts" */
+
+/** @type {Map<string, string>} */
 const namesByWallet = new Map();
 const collator = new Intl.Collator("en", { numeric: true });
 const lists = new Intl.ListFormat("en-GB");
 
-/** Remembers the report's names. @returns the report with a name for each member, and the members sorted by name */
+/**
+ * Remembers the report's names.
+ *
+ * @param {Report} report
+ * @returns {Report} the report with a name for each member, and the members sorted by name
+ *
+ */
 export function withNames(report) {
   if (report.members === null) return report;
   for (const { wallet, name } of report.members) {
@@ -20,18 +29,31 @@ export function withNames(report) {
   return { ...report, members: members.sort((a, b) => collator.compare(a.name, b.name)) };
 }
 
-/** Falls back to the start and end of the wallet. */
+/**
+ * Falls back to the start and end of the wallet.
+ *
+ * @param {string} wallet
+ */
 export function memberName(wallet) {
   return namesByWallet.get(wallet) ?? shortOf(wallet);
 }
 
-/** The name of the member that holds this slot of the contract now. */
+/**
+ * The name of the member that holds this slot of the contract now.
+ *
+ * @param {Report} report
+ * @param {number} slot
+ */
 export function nameInSlot({ members }, slot) {
   const member = members?.find((one) => one.slot === slot && one.role !== "pending");
   return member === undefined ? "a former member" : memberName(member.wallet);
 }
 
-/** "node1", "node1 and node2", "node1, node2 and node3". */
+/**
+ * "node1", "node1 and node2", "node1, node2 and node3".
+ *
+ * @param {readonly string[]} names
+ */
 export function nameList(names) {
   return lists.format(names.toSorted(collator.compare));
 }

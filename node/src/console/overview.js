@@ -9,6 +9,14 @@ import { membersTable } from "./members.js";
 import { mesh } from "./mesh.js";
 import { sparkline } from "./sparkline.js";
 
+/** @import { Mandate, Member, Report, Reports, Status } from "../../browser/responses.ts" */
+/** @import { Panel, View } from "./dom.js" */
+/** @import { Headline } from "./headline.js" */
+
+/**
+ * @param {Reports} reports
+ * @returns {View}
+ */
 export function overview(reports) {
   const top = summary();
   const parts = [top, tiles(), membersTable(reports), mesh()];
@@ -29,10 +37,12 @@ export function overview(reports) {
   };
 }
 
+/** @returns {Panel & { tell(headline: Headline): void }} */
 function summary() {
   const title = h("span", {});
   const more = h("span", { class: "more" });
   const list = h("ul", { class: "concerns" });
+  /** @type {(warnings: readonly string[]) => void} */
   const show = keepList(
     list,
     (_, at) => at,
@@ -43,6 +53,7 @@ function summary() {
   );
   const heading = h("h1", {}, title, " ", more);
 
+  /** @param {Headline} headline */
   function tell({ tone, text, more: rest }) {
     setAttribute(heading, "class", tone);
     setText(title, text);
@@ -59,8 +70,10 @@ function summary() {
   };
 }
 
+/** @returns {Panel} */
 function tiles() {
   const seats = h("dd", { class: "seats", "aria-hidden": "true" });
+  /** @type {(members: readonly Member[]) => void} */
   const showSeats = keepList(
     seats,
     ({ wallet }) => wallet,
@@ -96,28 +109,40 @@ function tiles() {
   };
 }
 
+/** @param {Status} status */
 const committedIn = ({ commitIndex }) =>
   commitIndex === null
     ? "not known yet"
     : `${counted(commitIndex, "log entry", "log entries")} committed`;
 
+/**
+ * @param {Member | null} last
+ * @param {Status} status
+ * @returns {[string, string]}
+ */
 function lagOf(last, { commitIndex }) {
   if (commitIndex === null) return ["–", "not known yet"];
   if (last === null) return ["None", "no member is known to be behind"];
-  return [counted(last.lagEntries, "entry", "entries"), `${last.name} is furthest behind`];
+  return [counted(last.lagEntries ?? 0, "entry", "entries"), `${last.name} is furthest behind`];
 }
 
+/**
+ * @param {Report} report
+ * @returns {[string, string]}
+ */
 function membersUp(report) {
   const left = spare(report);
-  if (left === null) return ["–", "the contract has not been read yet"];
   const { members, quorum } = report.status;
+  if (left === null || quorum === null) return ["–", "the contract has not been read yet"];
   const up = `${quorum + left} of ${members}`;
   if (left < 0) return [up, `writes need ${quorum}: ${counted(-left, "member")} missing`];
   return [up, `writes need ${quorum}: ${left === 0 ? "no member" : left} to spare`];
 }
 
+/** @returns {Panel} */
 function changes() {
   const list = h("ol", { class: "changes" });
+  /** @type {(changes: ReturnType<typeof changesOfLeader>) => void} */
   const show = keepList(
     list,
     ({ mandate, leaderName, how, transaction }) => `${mandate} ${leaderName} ${how} ${transaction}`,
@@ -145,6 +170,7 @@ function changes() {
   };
 }
 
+/** @param {Pick<Mandate, "block" | "mandate" | "transaction">} change */
 function recordOnChain({ block, mandate, transaction }) {
   const place = `Block ${count(block)}, mandate ${mandate}`;
   // Members of earlier releases do not report the transaction.
@@ -152,6 +178,7 @@ function recordOnChain({ block, mandate, transaction }) {
   return shortHash(transaction, "transaction ", h("p", {}, place));
 }
 
+/** @returns {Panel} */
 function nodePanel() {
   const rows = pairs([
     "Name",
@@ -165,6 +192,7 @@ function nodePanel() {
   return {
     element: panel("This node", rows.element),
     update({ status, loopDelayMs, calls }) {
+      /** @param {NonNullable<Report["calls"]>["reads"] | undefined} resource */
       const room = (resource) =>
         resource === undefined ? "–" : `${count(resource.underWay)} of ${count(resource.allowed)}`;
       rows.show([

@@ -1,12 +1,17 @@
 /** A page of the console that fetches its data every few seconds while it is visible. */
+
 import { h, setText } from "./dom.js";
+import { errorMessage } from "./format.js";
 import { onSession } from "./session.js";
 
 const everyMs = 3_000;
 
 /**
- * @param title its heading; `parts`: the elements below; `ask`: has these show what holds now
- * @param hasChanged comes once a second, with whether the page is seen: whether to ask at once
+ * `title`: its heading; `parts`: the elements below; `ask`: has these show what holds now.
+ * `hasChanged`: comes once a second, with whether the page is seen: whether to ask at once.
+ *
+ * @param {{ title: string, parts: readonly Node[], ask(): Promise<void>, hasChanged?: (isVisible: boolean) => boolean }} options
+ *
  */
 export function livePage({ title, parts, ask, hasChanged = () => false }) {
   const problem = h("p", { class: "problem", role: "status" });
@@ -19,7 +24,7 @@ export function livePage({ title, parts, ask, hasChanged = () => false }) {
       await ask();
       setText(problem, "");
     } catch (error) {
-      setText(problem, error.message);
+      setText(problem, errorMessage(error));
     }
   }
 

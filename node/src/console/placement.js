@@ -1,6 +1,10 @@
 /** The strategy by which jobs are placed, which an operator chooses here. Each job's history says why it went where. */
+
 import { h, panel, setAttribute, setText } from "./dom.js";
+import { errorMessage } from "./format.js";
 import { change, read } from "./read.js";
+
+/** @import { Placement } from "../../browser/responses.ts" */
 
 const meanings = new Map([
   [null, "Jobs are offered as by spread, but workers may also take them unasked."],
@@ -21,6 +25,7 @@ export function placement() {
   const group = { class: "choices", role: "group", "aria-label": "Strategy" };
   const choices = h("div", group, ...buttons.map(({ element }) => element));
 
+  /** @param {Placement} placement */
   function show({ jobs: chosen }) {
     for (const { strategy, element } of buttons) {
       setAttribute(element, "aria-pressed", String(strategy === chosen));
@@ -28,12 +33,13 @@ export function placement() {
     setText(meaning, `${meanings.get(chosen)} A job's history says why its worker was chosen.`);
   }
 
+  /** @param {string | null} strategy */
   async function choose(strategy) {
     try {
       show(await change("PUT", "api/v1/placement", { jobs: strategy }));
       setText(problem, "");
     } catch (error) {
-      setText(problem, error.message);
+      setText(problem, errorMessage(error));
     }
   }
 

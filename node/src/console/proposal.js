@@ -1,10 +1,18 @@
 /** One proposal, and the way to vote on it. */
 import { h, pairs, setAttribute, setText } from "./dom.js";
-import { duration, units } from "./format.js";
+import { duration, errorMessage, units } from "./format.js";
 import { sentenceOf } from "./proposed.js";
 import { change } from "./read.js";
 import { hasWallet, refusalOf, sendByWallet } from "./wallet.js";
 
+/** @import { Prepared, Proposal } from "../../browser/responses.ts" */
+/** @import { Component } from "./dom.js" */
+
+/**
+ * @typedef {{ call: string, fields?: object }} Step
+ */
+
+/** @type {Record<string, string>} */
 const tones = {
   active: "lead",
   succeeded: "warn",
@@ -14,10 +22,18 @@ const tones = {
   expired: "bad",
   canceled: "bad",
 };
+/** @param {Proposal} proposal */
 const isOpen = ({ phase }) => phase === "active";
-/** @param now seconds since the Unix epoch */
-const isDue = ({ phase, readyAt }, now) => phase === "queued" && now >= readyAt;
-/** The steps that a wallet can take on a proposal, and when. */
+/**
+ * @param {Proposal} proposal
+ * @param {number} now seconds since the Unix epoch
+ */
+const isDue = ({ phase, readyAt }, now) => phase === "queued" && now >= (readyAt ?? 0);
+/**
+ * The steps that a wallet can take on a proposal, and when.
+ *
+ * @type {readonly (Step & { text: string, isTime(proposal: Proposal, now: number): boolean })[]}
+ */
 const steps = [
   { text: "Vote for", call: "vote", fields: { side: "for" }, isTime: isOpen },
   { text: "Vote against", call: "vote", fields: { side: "against" }, isTime: isOpen },
@@ -25,14 +41,27 @@ const steps = [
   { text: "Queue it", call: "queue", isTime: ({ phase }) => phase === "succeeded" },
   { text: "Execute", call: "execute", isTime: isDue },
 ];
-/** The governor answers to a vote how much it weighs. */
+/**
+ * The governor answers to a vote how much it weighs.
+ *
+ * @param {string} answer
+ */
 const weightless = (answer) =>
   /^0x0+$/.test(answer)
     ? "Your account had no votes when the vote began: it would count nothing. Nothing was sent."
     : null;
+/**
+ * @param {string} id
+ * @param {Step} step
+ * @returns {Promise<Prepared>}
+ */
 const toSign = (id, { call, fields }) =>
   change("POST", `api/v1/governance/${call}`, { proposal: id, ...fields });
 
+/**
+ * @param {Proposal} proposal
+ * @returns {Component<Proposal>}
+ */
 export function proposalView({ id, description, descriptionHash, isCut, proposer, calls }) {
   const phase = h("span", { class: "badge" });
   const name = `proposal-${id}`;
@@ -69,6 +98,7 @@ export function proposalView({ id, description, descriptionHash, isCut, proposer
       if (isDue(proposal, now)) trial.begin();
       setText(when, stateOf(proposal, now, trial.refusal()));
       const { for: yes, against: no, abstain } = proposal.votes;
+      /** @param {string | null} amount */
       const tokens = (amount) => (amount === null ? "not known" : `${units(amount)} tokens`);
       votes.show([yes, no, abstain, proposal.quorum].map(tokens));
       ways.update(proposal, now);
@@ -77,11 +107,14 @@ export function proposalView({ id, description, descriptionHash, isCut, proposer
 }
 
 /**
- * @param now seconds since the Unix epoch
- * @param refusal why the contract would refuse to execute it; null if no reason is known
+ * @param {Proposal} proposal
+ * @param {number} now seconds since the Unix epoch
+ * @param {string | null} refusal why the contract would refuse to execute it; null if no reason is known
+ *
  */
 function stateOf({ phase, startsAt, endsAt, readyAt, votes, quorum }, now, refusal) {
-  const until = (then) => duration(1_000 * (then - now));
+  /** @param {number | null} then */
+  const until = (then) => duration(1_000 * ((then ?? now) - now));
   if (phase === "pending") return `The vote begins in ${until(startsAt)}: stakes count as of then.`;
   if (phase === "active") return `The vote ends in ${until(endsAt)}.`;
   if (phase === "succeeded") return "It was carried. Anyone can queue it.";
@@ -92,15 +125,21 @@ function stateOf({ phase, startsAt, endsAt, readyAt, votes, quorum }, now, refus
   }
   if (phase === "expired") return "It was carried, and nobody executed it in time.";
   if (phase !== "queued") return "";
-  if (now < readyAt) return `It was carried. Anyone can execute it in ${until(readyAt)}.`;
+  if (now < (readyAt ?? 0)) return `It was carried. Anyone can execute it in ${until(readyAt)}.`;
   return refusal === null
     ? "It was carried, and anyone can execute it."
     : `It was carried, but the contract refuses to execute it: ${refusal}.`;
 }
 
-/** Whether the contract would execute it, as the browser's wallet sees it. */
+/**
+ * Whether the contract would execute it, as the browser's wallet sees it.
+ *
+ * @param {string} id
+ */
 function trialOf(id) {
-  let [isBegun, refusal] = [false, null];
+  let isBegun = false;
+  /** @type {string | null} */
+  let refusal = null;
   async function tryIt() {
     refusal = await refusalOf(await toSign(id, { call: "execute" }));
   }
@@ -115,6 +154,7 @@ function trialOf(id) {
   };
 }
 
+/** @param {string} id */
 function waysToAct(id) {
   const statusLine = h("p", { role: "status" });
   const buttons = steps.map((step) =>
@@ -125,18 +165,23 @@ function waysToAct(id) {
   const tools = h("div", { class: "tools" }, ...buttons);
   const element = h("div", { class: "vote" }, tools, byHand, statusLine);
 
+  /** @param {Step} step */
   async function act(step) {
     try {
       setText(statusLine, "Waiting for your wallet…");
       await sendByWallet(await toSign(id, step), step.call === "vote" ? weightless : undefined);
       setText(statusLine, "Sent. It counts once the chain has it.");
     } catch (error) {
-      setText(statusLine, error.message);
+      setText(statusLine, errorMessage(error));
     }
   }
 
   return {
     element,
+    /**
+     * @param {Proposal} proposal
+     * @param {number} now
+     */
     update(proposal, now) {
       for (const [at, { isTime }] of steps.entries()) buttons[at].hidden = !isTime(proposal, now);
       element.hidden = buttons.every(({ hidden }) => hidden);

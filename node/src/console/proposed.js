@@ -1,107 +1,131 @@
 /** Describes a proposal's calls in words. Each names its contract, so that the reader can check it. */
 import { amount, count, duration, units } from "./format.js";
 
+/**
+ * @typedef {{ [Type in keyof typeof readers]: ReturnType<(typeof readers)[Type]> }} Decoded The value of each type of argument.
+ * @typedef {(args: string) => string} Decoder Describes a call, given its encoded arguments.
+ */
+
 const wordDigits = 64;
 /** For values that mean nothing to a person. */
 const shownMax = 500;
 
-/** By selector: what the arguments are, and what is said of them. */
+/**
+ * By selector: what the arguments are, and what is said of them.
+ *
+ * @type {Record<string, Decoder>}
+ */
 const known = {
-  "0x2c2db520": [["text", "number"], (name, value) => `Sets ${name} to ${count(value)}`],
-  "0x30f738be": [
+  "0x2c2db520": decoder(["text", "number"], (name, value) => `Sets ${name} to ${count(value)}`),
+  "0x30f738be": decoder(
     ["number", "address"],
     (points, to) => `Has jobs pay ${points / 100} % of their rewards to ${to}`,
-  ],
-  "0x02fb4d85": [
+  ),
+  "0x02fb4d85": decoder(
     ["address", "integer"],
     (account, burnt) => `Burns up to ${units(burnt)} tokens of the stake of ${account}`,
-  ],
-  "0x79ba5097": [[], () => "Takes over the ownership that was offered"],
-  "0xf2fde38b": [["address"], (to) => `Offers the ownership to ${to}`],
-  "0xdfc77223": [["hex"], (hash) => `Allows members to run the compose hash ${hash}`],
-  "0x67b3f22c": [["hex"], (hash) => `No longer allows the compose hash ${hash}`],
-  "0x2a819728": [["hex"], (id) => `Allows the device ${id}`],
-  "0x1d266200": [["hex"], (id) => `No longer allows the device ${id}`],
-  "0x06a3ae96": [["hex"], (hash) => `Allows the OS image ${hash}`],
-  "0x9425bac6": [["hex"], (hash) => `No longer allows the OS image ${hash}`],
-  "0x7c4beeb8": [
-    ["flag"],
-    (any) => (any ? "Allows any device" : "Allows none but the listed devices"),
-  ],
-  "0x6e4c7422": [
-    ["flag"],
-    (strict) =>
-      strict
-        ? "Requires machines that are up to date"
-        : "Takes machines that are not up to date too",
-  ],
-  "0xeff661cd": [
-    ["flag"],
-    (gated) =>
-      gated ? "Gives keys to nodes with a token alone" : "Gives keys to nodes without a token too",
-  ],
-  "0xfe88338e": [["address"], (root) => `Believes the keys that the KMS ${root} gives`],
-  "0x253e6e1b": [["address"], (app) => `Believes keys of the app ${app}`],
-  "0xddceb0e4": [["text"], (domain) => `Allows endpoints under ${domain}`],
-  "0xdd530c6a": [["text"], (domain) => `No longer lists the domain ${domain} for endpoints`],
-  "0x9e91b690": [
+  ),
+  "0x79ba5097": decoder([], () => "Takes over the ownership that was offered"),
+  "0xf2fde38b": decoder(["address"], (to) => `Offers the ownership to ${to}`),
+  "0xdfc77223": decoder(["hex"], (hash) => `Allows members to run the compose hash ${hash}`),
+  "0x67b3f22c": decoder(["hex"], (hash) => `No longer allows the compose hash ${hash}`),
+  "0x2a819728": decoder(["hex"], (id) => `Allows the device ${id}`),
+  "0x1d266200": decoder(["hex"], (id) => `No longer allows the device ${id}`),
+  "0x06a3ae96": decoder(["hex"], (hash) => `Allows the OS image ${hash}`),
+  "0x9425bac6": decoder(["hex"], (hash) => `No longer allows the OS image ${hash}`),
+  "0x7c4beeb8": decoder(["flag"], (any) =>
+    any ? "Allows any device" : "Allows none but the listed devices",
+  ),
+  "0x6e4c7422": decoder(["flag"], (strict) =>
+    strict ? "Requires machines that are up to date" : "Takes machines that are not up to date too",
+  ),
+  "0xeff661cd": decoder(["flag"], (gated) =>
+    gated ? "Gives keys to nodes with a token alone" : "Gives keys to nodes without a token too",
+  ),
+  "0xfe88338e": decoder(["address"], (root) => `Believes the keys that the KMS ${root} gives`),
+  "0x253e6e1b": decoder(["address"], (app) => `Believes keys of the app ${app}`),
+  "0xddceb0e4": decoder(["text"], (domain) => `Allows endpoints under ${domain}`),
+  "0xdd530c6a": decoder(["text"], (domain) => `No longer lists the domain ${domain} for endpoints`),
+  "0x9e91b690": decoder(
     ["address", "text"],
     (to, name) => `Mints the token of the node ${name}, for ${to}`,
-  ],
-  "0x6a627842": [["address"], (to) => `Mints a node's token, for ${to}`],
-  "0xe9468a71": [
-    ["flag", "integer"],
-    (open, price) =>
-      open
-        ? `Lets anyone mint a node's token, for ${amount(price, null)}`
-        : "Mints tokens by votes alone",
-  ],
-  "0x51cff8d9": [["address"], (to) => `Pays what tokens have cost to ${to}`],
-  "0x3790cf57": [["integer"], (token) => `Takes the node with token ${token} out`],
-  "0x20c5429b": [["integer"], (token) => `Revokes the node with token ${token}, for good`],
-  "0x689876cd": [
+  ),
+  "0x6a627842": decoder(["address"], (to) => `Mints a node's token, for ${to}`),
+  "0xe9468a71": decoder(["flag", "integer"], (open, price) =>
+    open
+      ? `Lets anyone mint a node's token, for ${amount(price, null)}`
+      : "Mints tokens by votes alone",
+  ),
+  "0x51cff8d9": decoder(["address"], (to) => `Pays what tokens have cost to ${to}`),
+  "0x3790cf57": decoder(["integer"], (token) => `Takes the node with token ${token} out`),
+  "0x20c5429b": decoder(["integer"], (token) => `Revokes the node with token ${token}, for good`),
+  "0x689876cd": decoder(
     ["text", "text", "number", "text"],
     (name, image, replicas, spec) =>
       `Runs ${image} as ${name}, ${count(replicas)} times${spec === '""' ? "" : `, with ${spec}`}`,
-  ],
-  "0xe1e53f50": [["text", "number"], (name, many) => `Runs ${name} ${count(many)} times`],
-  "0x80599e4b": [["text"], (name) => `Ends ${name}`],
-  "0xa660aca5": [["address"], (to) => `Makes ${to} the guardian, who can cancel proposals`],
-  "0xece40cc1": [
+  ),
+  "0xe1e53f50": decoder(["text", "number"], (name, many) => `Runs ${name} ${count(many)} times`),
+  "0x80599e4b": decoder(["text"], (name) => `Ends ${name}`),
+  "0xa660aca5": decoder(["address"], (to) => `Makes ${to} the guardian, who can cancel proposals`),
+  "0xece40cc1": decoder(
     ["integer"],
     (least) => `Has whoever proposes stake at least ${units(least)} tokens`,
-  ],
-  "0x79051887": [
+  ),
+  "0x79051887": decoder(
     ["number"],
     (seconds) => `Has votes begin ${duration(1_000 * seconds)} after a proposal`,
-  ],
-  "0xe540d01d": [["number"], (seconds) => `Has votes last ${duration(1_000 * seconds)}`],
-  "0x06f3f9e6": [["number"], (percent) => `Sets the quorum to ${percent} % of all tokens`],
-  "0x64d62353": [
+  ),
+  "0xe540d01d": decoder(["number"], (seconds) => `Has votes last ${duration(1_000 * seconds)}`),
+  "0x06f3f9e6": decoder(["number"], (percent) => `Sets the quorum to ${percent} % of all tokens`),
+  "0x64d62353": decoder(
     ["number"],
     (seconds) => `Has what was carried wait for ${duration(1_000 * seconds)} before it is done`,
-  ],
+  ),
 };
 
-/** @param call `{ to, value, data }`, as the governor has it */
+/** @param {{ to: string, value: string, data: string }} call as the governor contract stores it */
 export function sentenceOf({ to, value, data }) {
   const coins = value === "0" ? "" : `, with ${amount(value, null)}`;
   const selector = data.slice(0, 10);
   if (selector === "0x") return `Sends ${amount(value, null)} to ${to}.`;
-  const decoded = Object.hasOwn(known, selector) ? wordsOf(known[selector], data.slice(10)) : null;
+  const decoded = Object.hasOwn(known, selector)
+    ? tryDecode(known[selector], data.slice(10))
+    : null;
   const shown = data.length > shownMax ? `${data.slice(0, shownMax)}…` : data;
   return `${decoded ?? `Calls a function that this page does not know, ${shown}`}${coins}: contract ${to}.`;
 }
 
-/** null: these are no arguments of that function. */
-function wordsOf([types, say], args) {
+/**
+ * @template {[] | (keyof Decoded)[]} Types
+ * @param {Types} types
+ * @param {(...values: { -readonly [Index in keyof Types]: Decoded[Types[Index] & keyof Decoded] }) => string} describe
+ * @returns {Decoder}
+ */
+function decoder(types, describe) {
+  return (args) => {
+    const values = types.map((type, at) => {
+      /** @type {(word: string, args: string) => unknown} */
+      const read = readers[type];
+      return read(wordAt(args, at * wordDigits), args);
+    });
+    return Reflect.apply(describe, undefined, values);
+  };
+}
+
+/**
+ * @param {Decoder} decode
+ * @param {string} args
+ * @returns null if the arguments do not fit the function
+ */
+function tryDecode(decode, args) {
   try {
-    return say(...types.map((type, at) => readers[type](wordAt(args, at * wordDigits), args)));
+    return decode(args);
   } catch {
     return null;
   }
 }
 
+/** @satisfies {Record<string, (word: string, args: string) => unknown>} */
 const readers = {
   integer: (word) => BigInt(`0x${word}`).toString(),
   number: (word) => Number(BigInt(`0x${word}`)),
@@ -118,12 +142,23 @@ const readers = {
   },
 };
 
-/** The proposer chooses this text, so it must not read as part of the sentence, or reverse its direction. */
+/**
+ * The proposer chooses this text, so it must not read as part of the sentence, or reverse its direction.
+ *
+ * @param {string} text
+ */
 function quoted(text) {
   const isUnseen = /[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu;
-  return JSON.stringify(text).replace(isUnseen, (one) => `\\u{${one.codePointAt(0).toString(16)}}`);
+  return JSON.stringify(text).replace(
+    isUnseen,
+    (one) => `\\u{${one.codePointAt(0)?.toString(16)}}`,
+  );
 }
 
+/**
+ * @param {string} args
+ * @param {number} at
+ */
 function wordAt(args, at) {
   const word = args.slice(at, at + wordDigits);
   if (word.length === wordDigits) return word;

@@ -1,5 +1,11 @@
 /** Asks for confirmation before a deployment is replaced or removed. */
+
 import { h, setText } from "./dom.js";
+import { errorMessage } from "./format.js";
+
+/**
+ * @typedef {{ title: string, about: string, yes: string, act(): Promise<unknown> }} Confirmation
+ */
 
 export function question() {
   const title = h("h2", { id: "question" });
@@ -9,22 +15,25 @@ export function question() {
   const yes = h("button", { class: "main" });
   const actions = h("div", { class: "actions" }, cancel, yes);
   const form = h("form", { submit }, title, about, problem, actions);
+  /** @type {HTMLDialogElement} */
   const element = h("dialog", { "aria-labelledby": "question" }, form);
+  /** @type {Confirmation["act"] | null} */
   let act = null;
 
+  /** @param {Event} event */
   async function submit(event) {
     event.preventDefault();
     try {
-      await act();
+      await act?.();
       element.close();
     } catch (error) {
-      setText(problem, error.message);
+      setText(problem, errorMessage(error));
     }
   }
 
   return {
     element,
-    /** @param next `act` is called for a yes; what it throws is shown, and can be tried again */
+    /** @param {Confirmation} next `act` is called for a yes; what it throws is shown, and can be tried again */
     ask(next) {
       act = next.act;
       setText(title, next.title);

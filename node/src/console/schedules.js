@@ -4,6 +4,10 @@ import { count, timeOf } from "./format.js";
 import { read } from "./read.js";
 import { liveTable } from "./table.js";
 
+/** @import { Schedule } from "../../browser/responses.ts" */
+/** @import { Columns } from "./table.js" */
+
+/** @type {Columns<Schedule>} */
 const columns = {
   Name: ({ name }) => name,
   Schedule: ({ when, timeZone }) => `${when} (${timeZone})`,
@@ -21,6 +25,7 @@ export function scheduleList() {
   return {
     element,
     async load() {
+      /** @type {Schedule[]} */
       const schedules = await read("schedules?consistency=local");
       element.hidden = schedules.length === 0;
       table.show(schedules);

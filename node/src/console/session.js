@@ -1,20 +1,32 @@
 /** The signed-in user. The token stays in this page's memory: a reload signs out. */
 import { h, setText } from "./dom.js";
 
+/** @type {{ name: string, token: string } | null} */
 let user = null;
+/** @type {Set<() => void>} */
 const listeners = new Set();
 
-/** Sent with every call that this page makes for its user. */
+/**
+ * Sent with every call that this page makes for its user.
+ *
+ * @returns {Record<string, string>}
+ */
 export const credentials = () => (user === null ? {} : { authorization: user.token });
 
-/** Calls `listener` whenever somebody has signed in or out. */
+/**
+ * Calls `listener` whenever somebody has signed in or out.
+ *
+ * @param {() => void} listener
+ */
 export const onSession = (listener) => listeners.add(listener);
 
+/** @param {typeof user} next */
 function become(next) {
   user = next;
   for (const listener of listeners) listener();
 }
 
+/** @param {HTMLElement} button */
 export function sessionButton(button) {
   const dialog = signInDialog();
   document.body.append(dialog);
@@ -41,8 +53,10 @@ function signInDialog() {
     problem,
     h("div", { class: "actions" }, cancel, send),
   );
+  /** @type {HTMLDialogElement} */
   const dialog = h("dialog", { "aria-labelledby": "sign-in" }, form);
 
+  /** @param {Event} event */
   async function signIn(event) {
     event.preventDefault();
     send.disabled = true;
@@ -61,6 +75,11 @@ function signInDialog() {
 const noUsers =
   "Permissions are off: nobody has to sign in, and anyone who gets here may do everything.";
 
+/**
+ * @param {string} name
+ * @param {string} password
+ * @returns {Promise<{ token?: string, problem?: string }>}
+ */
 async function authenticate(name, password) {
   try {
     const response = await fetch("v3/auth/authenticate", {

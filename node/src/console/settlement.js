@@ -6,9 +6,15 @@ import { saveProof } from "./key.js";
 import { read } from "./read.js";
 import { liveTable } from "./table.js";
 
+/** @import { Job, JobStats } from "../../browser/responses.ts" */
+/** @import { Columns } from "./table.js" */
+
+/** @param {Job} job */
 function outcomeOf({ status, worker, isHalved }) {
-  if (status === "confirmed") return `pays ${shortOf(worker)}`;
-  return isHalved ? `pays half to ${shortOf(worker)}, half to its creator` : "refunds its creator";
+  if (status === "confirmed") return `pays ${shortOf(worker ?? "")}`;
+  return isHalved
+    ? `pays half to ${shortOf(worker ?? "")}, half to its creator`
+    : "refunds its creator";
 }
 
 export function settlement() {
@@ -16,12 +22,12 @@ export function settlement() {
   const statusLine = h("p", { role: "status" });
   const table = liveTable({
     title: "To be settled",
-    columns: {
+    columns: /** @type {Columns<Job>} */ ({
       Job: ({ id }) => ({ text: id, href: `#jobs/${id}` }),
       Outcome: outcomeOf,
       Reward: ({ reward, token }) => amount(reward, token),
       Proof: { cellOf: ({ id }) => `Download proof of ${id}`, act: download },
-    },
+    }),
     keyOf: ({ id }) => id,
   });
   const none = h("p", { class: "quiet" }, "The contract has settled all that is decided.");
@@ -29,7 +35,9 @@ export function settlement() {
   const parts = [title, book, table.element, none, statusLine];
   const element = h("section", { "aria-labelledby": "settlement" }, ...parts);
 
+  /** @param {Job} job */
   async function download({ chain }) {
+    if (chain === null) return;
     setText(statusLine, "Waiting for members to sign…");
     const key = `dstack-cluster/jobs/settlements/${chain.book}/${chain.id}/${chain.funding}`;
     setText(statusLine, await saveProof(bytesOf(key)));
@@ -37,8 +45,10 @@ export function settlement() {
 
   return {
     element,
+    /** @param {JobStats} stats */
     async load({ jobs }) {
       element.hidden = jobs === 0;
+      /** @type {[Job[], Parameters<typeof addressIn>[0]]} */
       const [unsettled, followed] = await Promise.all([
         read("jobs?unsettled=true&consistency=local"),
         read("events/sources/jobbook").catch((error) => error),
@@ -50,6 +60,7 @@ export function settlement() {
   };
 }
 
+/** @param {{ address?: string, status?: number, message?: string }} source */
 function addressIn({ address, status, message }) {
   if (address === undefined && status !== 404)
     return `Which contract pays is not shown: ${message}`;

@@ -9,9 +9,11 @@ export function sparkline() {
   const area = h("path", { class: "area" });
   const box = { viewBox: `0 0 ${width} ${height}`, preserveAspectRatio: "none" };
   const element = h("svg", { class: "sparkline", "aria-hidden": "true", ...box }, area, line);
+  /** @type {number[]} */
   const values = [];
   return {
     element,
+    /** @param {number | null | undefined} value */
     add(value) {
       values.push(value ?? 0);
       if (values.length > points) values.shift();

@@ -10,13 +10,17 @@ import {
   shownAs,
   toBase64,
 } from "./etcd.js";
-import { count, counted } from "./format.js";
+import { count, counted, errorMessage } from "./format.js";
 import { keyView } from "./key.js";
 import { onSession } from "./session.js";
+
+/** @import { KeyValue } from "../../browser/responses.ts" */
+/** @import { View } from "./dom.js" */
 
 const pageSize = 50;
 const previewMax = 80;
 
+/** @returns {View} */
 export function store() {
   const list = keyList();
   const open = keyView({ onChange: list.load });
@@ -39,7 +43,11 @@ function keyList() {
   const body = h("tbody");
   const back = h("button", { type: "button", click: () => turn(-1) }, "Back");
   const next = h("button", { type: "button", click: () => turn(1) }, "Next");
-  /** Where each page begins, up to the next one. */
+  /**
+   * Where each page begins, up to the next one.
+   *
+   * @type {Uint8Array[]}
+   */
   let starts = [];
   let at = 0;
 
@@ -49,7 +57,7 @@ function keyList() {
     const ranges = rangesOf(prefix, starts[at]);
     const { kvs, inAll, problem } = await page(ranges);
     body.replaceChildren(...kvs.map(row));
-    if (kvs.length > 0) starts[at + 1] = Uint8Array.of(...fromBase64(kvs.at(-1).key), 0);
+    if (kvs.length > 0) starts[at + 1] = Uint8Array.of(...fromBase64(kvs[kvs.length - 1].key), 0);
     const others = ranges.length > 1 ? ", and the cluster's own below dstack-cluster/" : "";
     const known = at === 0 ? counted(inAll, "key") + others : `${count(inAll)} from here on`;
     setText(total, problem ?? known);
@@ -57,6 +65,7 @@ function keyList() {
     back.disabled = at === 0;
   }
 
+  /** @param {number} by */
   function turn(by) {
     at += by;
     return load();
@@ -77,12 +86,15 @@ function keyList() {
   return { element: h("div", {}, tools, total, table, turns), load };
 }
 
+/** @param {string} name */
 function openKey(name) {
   if (name !== "") location.hash = `#store/${percentOf(bytesOf(name))}`;
 }
 
+/** @param {{ label: string, hint: string, action: string, submit(value: string): void }} options */
 function field({ label, hint, action, submit }) {
   const input = h("input", { type: "search", placeholder: hint, spellcheck: "false" });
+  /** @param {Event} event */
   const send = (event) => {
     event.preventDefault();
     submit(input.value);
@@ -91,8 +103,14 @@ function field({ label, hint, action, submit }) {
   return { input, element: h("form", { submit: send }, named, h("button", {}, action)) };
 }
 
-/** The first keys of these ranges, and how many there are in all. */
+/**
+ * The first keys of these ranges, and how many there are in all.
+ *
+ * @param {readonly (readonly Uint8Array[])[]} ranges
+ * @returns {Promise<{ kvs: KeyValue[], inAll: number, problem?: string }>}
+ */
 async function page(ranges) {
+  /** @type {{ kvs: KeyValue[], inAll: number }} */
   const found = { kvs: [], inAll: 0 };
   try {
     for (const [from, to] of ranges) {
@@ -106,19 +124,24 @@ async function page(ranges) {
     }
     return found;
   } catch (error) {
-    return { kvs: [], inAll: 0, problem: error.message };
+    return { kvs: [], inAll: 0, problem: errorMessage(error) };
   }
 }
 
-/** Without values where they are too large to be read together. */
+/**
+ * Without values where they are too large to be read together.
+ *
+ * @param {object} range
+ */
 const valuesIn = (range) =>
   ask("kv/range", range).catch(() => ask("kv/range", { ...range, keys_only: true }));
 
+/** @param {KeyValue} keyValue */
 function row({ key, value, mod_revision: revision }) {
   const bytes = fromBase64(key);
   const text = shownAs(fromBase64(value));
   const preview = text.length > previewMax ? `${text.slice(0, previewMax)}…` : text;
   const link = h("a", { href: `#store/${percentOf(bytes)}` }, shownAs(bytes));
-  const cells = [preview, count(revision)].map((shown) => h("td", {}, shown));
+  const cells = [preview, count(Number(revision))].map((shown) => h("td", {}, shown));
   return h("tr", {}, h("th", { scope: "row" }, link), ...cells);
 }

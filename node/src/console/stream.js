@@ -5,6 +5,8 @@
  * takes the page's writes.
  */
 
+/** @import { Report } from "../../browser/responses.ts" */
+
 const silentMs = 3_000;
 /** A timer that comes later than that was held up by this page: what was said meanwhile is still to be read. */
 const heldUpMs = 200;
@@ -12,13 +14,17 @@ const roundMs = 500;
 const homeEveryMs = 3_000;
 
 /**
- * @param onReport called with each document, and the origin that it came from
- * @param onSilence called once no member answers
+ * `onReport`: called with each document, and the origin that it came from.
+ * `onSilence`: called once no member answers.
+ *
+ * @param {{ onReport(report: Report, origin: string): void, onSilence(): void }} listeners
+ *
  */
 export function follow({ onReport, onSilence }) {
   const home = location.origin;
   let origins = [home];
   let at = 0;
+  /** @type {{ close(): void } | null} */
   let current = null;
 
   function next() {
@@ -34,6 +40,10 @@ export function follow({ onReport, onSilence }) {
     current = open(origin, { onDocument: (report) => hear(origin, report), lost: next });
   }
 
+  /**
+   * @param {string} origin
+   * @param {Report} report
+   */
   function hear(origin, report) {
     const endpoints = (report.members ?? []).flatMap(
       ({ endpoint }) => URL.parse(endpoint)?.origin ?? [],
@@ -52,7 +62,7 @@ export function follow({ onReport, onSilence }) {
         attempt.close();
         // While it starts, others know more.
         if (at === 0 || !report.health.ok) return;
-        current.close();
+        current?.close();
         at = 0;
         onReport(report, home);
         connect();
@@ -63,10 +73,16 @@ export function follow({ onReport, onSilence }) {
   connect();
 }
 
-/** One connection; `lost` is called once, unless it was closed from here. */
+/**
+ * One connection; `lost` is called once, unless it was closed from here.
+ *
+ * @param {string} origin
+ * @param {{ onDocument(report: Report): void, lost(): void }} listeners
+ */
 function open(origin, { onDocument, lost }) {
   const socket = new WebSocket(`${origin.replace(/^http/, "ws")}/ws/metrics`);
-  let timer = 0;
+  /** @type {ReturnType<typeof setTimeout> | undefined} */
+  let timer;
 
   function wait() {
     clearTimeout(timer);

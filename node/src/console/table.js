@@ -1,21 +1,43 @@
 /** Tables whose rows stay while their contents change, so that a user does not lose the place or the focus. */
 import { h, keepList, setAttribute, setText } from "./dom.js";
 
+/** @import { Component } from "./dom.js" */
+
 /**
- * @param columns by name, what stands there of an item: a text, or `{ text, href, tone, share }`, where `share` is of a
- * hundred. The first one names the row. `{ cellOf, act }` makes a button, which calls `act` with the item; `{ links }`
- * gives any number of `{ text, href }`.
+ * @typedef {{ text: string, href: string }} Anchor
+ * @typedef {{ text: string, href?: string, tone?: string | undefined, share?: number }} Cell `share` is a percentage.
+ */
+
+/**
+ * @template Item
+ * @typedef {(item: Item) => string | Cell} RenderCell
+ */
+
+/**
+ * @template Item
+ * @typedef {{ cellOf: RenderCell<Item>, act(item: Item): unknown }} ButtonColumn
+ */
+
+/**
+ * The columns by their headings: text, a button, or a list of links. The first column names the row.
+ *
+ * @template Item
+ * @typedef {Record<string, RenderCell<Item> | ButtonColumn<Item> | { links(item: Item): readonly Anchor[] }>} Columns
+ */
+
+/**
+ * @template Item
+ * @param {{ title: string, columns: Columns<Item>, keyOf: (item: NoInfer<Item>, index: number) => unknown }} options
  */
 export function liveTable({ title, columns, keyOf }) {
   const names = Object.keys(columns);
   // ARIA roles are set explicitly: in a narrow window rows become cards, and some browsers then forget them.
   const heads = names.map((name) => h("th", { scope: "col", role: "columnheader" }, name));
   const body = h("tbody", { role: "rowgroup" });
+  /** @type {(items: readonly Item[]) => void} */
   const show = keepList(body, keyOf, () => {
-    const cells = names.map((name, at) =>
-      columns[name].links === undefined
-        ? cell(name, columns[name], at === 0)
-        : linksCell(name, columns[name].links),
+    const cells = Object.entries(columns).map(([name, column], at) =>
+      "links" in column ? linksCell(name, column.links) : cell(name, column, at === 0),
     );
     return {
       element: h("tr", { role: "row" }, ...cells.map(({ element }) => element)),
@@ -32,6 +54,7 @@ export function liveTable({ title, columns, keyOf }) {
   );
   return {
     element,
+    /** @param {readonly Item[]} items */
     show(items) {
       show(items);
       element.hidden = items.length === 0;
@@ -39,9 +62,18 @@ export function liveTable({ title, columns, keyOf }) {
   };
 }
 
+/**
+ * @template Item
+ * @param {string} name
+ * @param {RenderCell<Item> | ButtonColumn<Item>} column
+ * @param {boolean} isFirst
+ * @returns {Component<Item>}
+ */
 function cell(name, column, isFirst) {
-  const { cellOf, act } = typeof column === "function" ? { cellOf: column } : column;
-  let shownRow = null;
+  const { cellOf, act } =
+    typeof column === "function" ? { cellOf: column, act: undefined } : column;
+  /** @type {Item} */
+  let shownRow;
   const content =
     act === undefined
       ? h("a", { class: "badge" })
@@ -54,6 +86,7 @@ function cell(name, column, isFirst) {
     update(item) {
       shownRow = item;
       const shown = cellOf(item);
+      /** @type {Cell} */
       const { text, href, tone, share } = typeof shown === "string" ? { text: shown } : shown;
       setText(content, text);
       // A card says only what there is.
@@ -66,8 +99,15 @@ function cell(name, column, isFirst) {
   };
 }
 
+/**
+ * @template Item
+ * @param {string} name
+ * @param {(item: Item) => readonly Anchor[]} linksOf
+ * @returns {Component<Item>}
+ */
 function linksCell(name, linksOf) {
   const element = h("td", { role: "cell", "data-name": name });
+  /** @type {(links: readonly Anchor[]) => void} */
   const show = keepList(
     element,
     ({ href }) => href,

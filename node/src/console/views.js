@@ -1,15 +1,20 @@
 /** Asks each member directly for its view: one that is cut off or lied to differs from the rest. */
 
+/** @import { Member, Report, Reports } from "../../browser/responses.ts" */
+
 const everyMs = 2_000;
 const askMs = 1_500;
 
 /**
- * @param membersNow whom to ask
- * @returns by wallet, the report that the member gave; null: it does not answer this browser
+ * @param {() => readonly Member[]} membersNow whom to ask
+ * @returns {Reports} by wallet, the report that the member gave; null: it does not answer this browser
+ *
  */
 export function askMembers(membersNow) {
+  /** @type {Map<string, Report | null>} */
   const reports = new Map();
 
+  /** @param {Member} member */
   async function ask({ wallet, endpoint }) {
     try {
       const signal = AbortSignal.timeout(askMs);

@@ -1,8 +1,21 @@
 /** The wallet that an extension of the browser offers to pages, if there is one (EIP-1193). */
 
-export const hasWallet = () => globalThis.ethereum !== undefined;
+/** @import { Prepared } from "../../browser/responses.ts" */
 
-/** The errors of a governed cluster's contracts in words, by their selectors. */
+/**
+ * @typedef {{ request(call: { method: string, params?: readonly unknown[] }): Promise<unknown> }} Provider
+ * @typedef {{ message: string, data?: { message?: string } }} ProviderError
+ */
+
+const provider = () => /** @type {{ ethereum?: Provider }} */ (globalThis).ethereum;
+
+export const hasWallet = () => provider() !== undefined;
+
+/**
+ * The errors of a governed cluster's contracts in words, by their selectors.
+ *
+ * @type {Record<string, string>}
+ */
 const refusals = {
   "0x31b75e4d": "the proposal is not at that step, or its delay is not over",
   "0x5ead8eb5": "its delay is not over, or it is done already",
@@ -15,52 +28,73 @@ const refusals = {
 /**
  * Asks the wallet's user to sign and send the transactions that the members prepared.
  *
- * @param objectionTo what speaks against it, by what the contract would answer to the first call; null: nothing does
+ * @param {Prepared} transaction
+ * @param {(result: string) => string | null} objectionTo what speaks against it, by what the contract would answer to the first call; null: nothing does
+ *
+ *
  * @throws Error whose message is for the user; the wallet's own where its person refused
  */
 export async function sendByWallet(transaction, objectionTo = () => null) {
-  const { ethereum } = globalThis;
-  const [from] = await ethereum.request({ method: "eth_requestAccounts" });
+  const ethereum = provider();
+  if (ethereum === undefined) throw new Error("This browser has no wallet.");
+  const [from] = /** @type {string[]} */ (
+    await ethereum.request({ method: "eth_requestAccounts" })
+  );
   const current = await chainOf(ethereum);
   if (current !== transaction.chainId) {
     throw new Error(`The wallet is on chain ${current}: expected ${transaction.chainId}.`);
   }
   const { refusal, answer } = await trialOf(transaction, from);
   if (refusal !== null) throw new Error(`The contract refuses it: ${refusal}.`);
-  const objection = objectionTo(answer);
+  const objection = objectionTo(answer ?? "");
   if (objection !== null) throw new Error(objection);
   for (const call of transaction.toSign) {
     await ethereum.request({ method: "eth_sendTransaction", params: [{ from, ...call }] });
   }
 }
 
-/** @returns why the contract would refuse it of anyone; null: it would not, or the wallet cannot tell */
+/**
+ * @param {Prepared} transaction
+ * @returns why the contract would refuse it of anyone; null: it would not, or the wallet cannot tell
+ */
 export const refusalOf = async (transaction) => (await trialOf(transaction)).refusal;
 
 /**
  * Has the wallet try the first call, and nothing signed: those behind it may need what it does.
  *
- * @param from the sender; anyone by default
- * @returns what the contract would answer, or why it would refuse; neither where the wallet cannot tell
+ * @param {Prepared} transaction
+ * @param {string} [from] the sender; anyone by default
+ * @returns {Promise<{ refusal: string | null, answer?: string }>} what the contract would answer, or why it would refuse; neither where the wallet cannot tell
+ *
+ *
  */
 async function trialOf({ chainId, toSign: [call] }, from) {
-  const { ethereum } = globalThis;
+  const ethereum = provider();
+  if (ethereum === undefined) return { refusal: null };
   try {
     if ((await chainOf(ethereum)) !== chainId) return { refusal: null };
     // As of the next block: at the last one's time, a vote may not have begun.
     const params = [{ from, ...call }, "pending"];
-    return { refusal: null, answer: await ethereum.request({ method: "eth_call", params }) };
+    return {
+      refusal: null,
+      answer: String(await ethereum.request({ method: "eth_call", params })),
+    };
   } catch (error) {
-    return { refusal: reasonIn(error) };
+    return { refusal: reasonIn(/** @type {ProviderError} */ (error)) };
   }
 }
 
+/** @param {Provider} ethereum */
 const chainOf = async (ethereum) => Number(await ethereum.request({ method: "eth_chainId" }));
 
-/** Wallets put what the chain said in different places. */
+/**
+ * Wallets put what the chain said in different places.
+ *
+ * @param {ProviderError} error
+ */
 function reasonIn({ message, data }) {
   const text = `${message} ${JSON.stringify(data)}`;
   if (!/revert/i.test(text)) return null;
   const known = Object.keys(refusals).find((selector) => text.includes(selector));
-  return refusals[known] ?? data?.message ?? message;
+  return refusals[known ?? ""] ?? data?.message ?? message;
 }

@@ -4,6 +4,10 @@ import { ago, amounts, cores, count, shortOf, timeOf } from "./format.js";
 import { read } from "./read.js";
 import { liveTable } from "./table.js";
 
+/** @import { JobWorker, ReputationChange } from "../../browser/responses.ts" */
+/** @import { Columns } from "./table.js" */
+
+/** @type {Columns<JobWorker & { isSimulated: boolean }>} */
 const columns = {
   Worker: ({ address }) => ({ text: shortOf(address), href: `#jobs/${address}` }),
   Status: ({ active, lastSeenMs }) =>
@@ -16,7 +20,11 @@ const columns = {
   Earned: ({ totalEarnings }) => amounts(totalEarnings),
 };
 
-/** Members and workloads are verified by their quotes. */
+/**
+ * Members and workloads are verified by their quotes.
+ *
+ * @param {JobWorker & { isSimulated: boolean }} worker
+ */
 export function verifierOf({ kind, verified, verifiedBy, isSimulated }) {
   if (kind !== "member" && !verified) return "nobody";
   if (kind !== "member" && verifiedBy === "operator") return "an operator";
@@ -24,13 +32,14 @@ export function verifierOf({ kind, verified, verifiedBy, isSimulated }) {
   return isSimulated ? { text: `simulated quote${role}`, tone: "warn" } : `quote${role}`;
 }
 
+/** @param {JobWorker["capabilities"]} capabilities */
 function abilities({ cpu, memoryMb, gpuModel, docker, wasm }) {
   const runs = [docker && "containers", wasm && "wasm"].filter(Boolean).join(" and ");
   const machine = [cores(cpu), `${count(memoryMb)} MiB`, gpuModel].filter(Boolean);
   return `${runs || "nothing"}: ${machine.join(", ")}`;
 }
 
-/** @param isSimulated tells whether the cluster accepts simulated quotes */
+/** @param {() => boolean} isSimulated tells whether the cluster accepts simulated quotes */
 export function workerList(isSimulated) {
   const table = liveTable({ title: "Workers", columns, keyOf: ({ address }) => address });
   const element = h("section", { "aria-labelledby": "workers" });
@@ -38,6 +47,7 @@ export function workerList(isSimulated) {
   return {
     element,
     async load() {
+      /** @type {JobWorker[]} */
       const workers = await read("workers?consistency=local");
       element.hidden = workers.length === 0;
       table.show(workers.map((worker) => ({ ...worker, isSimulated: isSimulated() })));
@@ -45,6 +55,7 @@ export function workerList(isSimulated) {
   };
 }
 
+/** @type {Record<string, string>} */
 const reasons = {
   registered: "registered",
   abandoned: "fell silent with a job",
@@ -53,6 +64,7 @@ const reasons = {
   failed: "said that a job failed",
 };
 
+/** @type {Columns<ReputationChange>} */
 const past = {
   Time: ({ atMs }) => timeOf(atMs),
   Reason: ({ reason, quality }) =>
@@ -74,9 +86,11 @@ export function workerView() {
     about.element,
     table.element,
   );
+  /** @type {string | null} */
   let address = null;
   return {
     element,
+    /** @param {string} name */
     choose(name) {
       address = /^0x[0-9a-f]{40}$/.test(name) ? name : null;
       element.hidden = address === null;
@@ -84,8 +98,11 @@ export function workerView() {
     focus: () => address !== null && title.focus(),
     async load() {
       if (address === null) return;
-      const requests = [read(`workers/${address}`), read(`workers/${address}/reputation-history`)];
-      const [worker, changes] = await Promise.all(requests);
+      /** @type {[JobWorker, ReputationChange[]]} */
+      const [worker, changes] = await Promise.all([
+        read(`workers/${address}`),
+        read(`workers/${address}/reputation-history`),
+      ]);
       setText(title, worker.address);
       const { reputation, contact, registeredMs } = worker;
       about.show([`${count(reputation)} of 1,000`, contact ?? "–", timeOf(registeredMs)]);
