@@ -3,17 +3,17 @@ import { simulatedNote } from "./attestation.js";
 import { deployments } from "./deployments.js";
 import { h, setAttribute, setText } from "./dom.js";
 import { drills } from "./drills.js";
-import { placeOf } from "./format.js";
+import { hostOf } from "./format.js";
 import { governance } from "./governance.js";
 import { headline } from "./headline.js";
 import { market } from "./market.js";
+import { pollMembers } from "./memberReports.js";
 import { withNames } from "./names.js";
 import { overview } from "./overview.js";
 import { services } from "./services.js";
 import { sessionButton } from "./session.js";
 import { store } from "./store.js";
 import { follow } from "./stream.js";
-import { askMembers } from "./views.js";
 
 /** @import { Report } from "../../browser/responses.ts" */
 /** @import { View } from "./dom.js" */
@@ -23,7 +23,7 @@ const byId = (id) => /** @type {HTMLElement} */ (document.getElementById(id));
 const main = byId("main");
 /** @type {Report | null} */
 let report = null;
-const reports = askMembers(() => report?.members ?? []);
+const reports = pollMembers(() => report?.members ?? []);
 /** @type {Record<string, View>} */
 const views = {
   overview: overview(reports),
@@ -42,7 +42,7 @@ sessionButton(byId("session"));
 main.replaceChildren(waiting, ...Object.values(views).map(({ element }) => element));
 addEventListener("hashchange", route);
 byId("skip").addEventListener("click", skip);
-follow({ onReport, onSilence });
+follow({ onReport, onUnreachable });
 route();
 
 /**
@@ -57,22 +57,22 @@ function onReport(next, origin) {
   waiting.hidden = true;
   const isHome = origin === location.origin;
   setAttribute(source, "class", isHome ? "source" : "source away");
-  source.replaceChildren(...(isHome ? [placeOf(origin)] : awayFrom(origin)));
+  source.replaceChildren(...(isHome ? [hostOf(origin)] : failoverNotice(origin)));
   for (const view of Object.values(views)) view.update?.(report);
-  speak(headline(report, reports).text);
+  announce(headline(report, reports).text);
 }
 
 /** @param {string} origin */
-function awayFrom(origin) {
-  const link = h("a", { href: origin, rel: "noreferrer" }, placeOf(origin));
+function failoverNotice(origin) {
+  const link = h("a", { href: origin, rel: "noreferrer" }, hostOf(origin));
   return [`${location.host} is unreachable: as seen by `, link];
 }
 
-function onSilence() {
+function onUnreachable() {
   setAttribute(source, "class", "source away");
   setText(source, `${location.host} is unreachable`);
-  if (report !== null) views.overview.silent?.();
-  speak("No member answers");
+  if (report !== null) views.overview.showUnreachable?.();
+  announce("No member answers");
 }
 
 /**
@@ -80,7 +80,7 @@ function onSilence() {
  *
  * @param {string} text
  */
-function speak(text) {
+function announce(text) {
   setText(byId("spoken"), text);
   document.title = `${text} · dstack-cluster`;
 }

@@ -1,5 +1,5 @@
 /** Sums up how the members judge one member's quote. Only a quote under Intel's root counts as verified. */
-import { refusalReason } from "./facts.js";
+import { refusalReason } from "./clusterState.js";
 import { ago } from "./format.js";
 import { memberName, nameList } from "./names.js";
 
@@ -15,12 +15,12 @@ export const simulatedNote =
 /**
  * @param {string} wallet
  * @param {Report} report
- * @param {Reports} reports each member's own report (views.js)
+ * @param {Reports} reports each member's own report (memberReports.js)
  * @returns {Verdict} `attested` has the quote's measurements, or is null
  *
  */
-export function attestationOf(wallet, report, reports) {
-  const verdicts = verdictsOn(wallet, report, reports);
+export function summarizeAttestation(wallet, report, reports) {
+  const verdicts = collectVerdicts(wallet, report, reports);
   /** @param {Member["attestation"]} kind */
   const withVerdict = (kind) => verdicts.filter(({ attestation }) => attestation === kind);
   /** @param {typeof verdicts} some */
@@ -56,7 +56,7 @@ export function attestationOf(wallet, report, reports) {
  * @param {Report} report
  * @param {Reports} reports
  */
-function verdictsOn(wallet, report, reports) {
+function collectVerdicts(wallet, report, reports) {
   const others = [...reports.values()]
     .filter((one) => one !== null)
     .filter(({ status }) => status.node.wallet !== report.status.node.wallet);

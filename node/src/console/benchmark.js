@@ -1,15 +1,16 @@
 /** Shows this node's benchmark, even if somebody else started it. */
+
+import { change, read } from "./api.js";
 import { h, pairs, panel, setText } from "./dom.js";
 import { count, errorMessage } from "./format.js";
-import { change, read } from "./read.js";
 
 /** @import { Benchmarks } from "../../browser/responses.ts" */
 
-const lookMs = 500;
+const pollIntervalMs = 500;
 
 export function benchmark() {
-  const start = h("button", { type: "button", class: "main", click: begin }, "Start");
-  const stop = h("button", { type: "button", hidden: "", click: end }, "Stop");
+  const start = h("button", { type: "button", class: "main", click: startBenchmark }, "Start");
+  const stop = h("button", { type: "button", hidden: "", click: stopBenchmark }, "Stop");
   const bar = h("progress", { hidden: "", "aria-label": "Benchmark" });
   const statusLine = h("p", { role: "status" });
   const results = pairs([
@@ -21,7 +22,7 @@ export function benchmark() {
   const about =
     "This node writes and reads keys of the benchmark's own, for five seconds at the most, and removes them. Reads are linearizable.";
 
-  async function begin() {
+  async function startBenchmark() {
     start.disabled = true;
     try {
       /** @type {{ id: unknown }} */
@@ -37,7 +38,7 @@ export function benchmark() {
     start.disabled = false;
   }
 
-  async function end() {
+  async function stopBenchmark() {
     await change("POST", "api/v1/benchmark/stop").catch((error) =>
       setText(statusLine, errorMessage(error)),
     );
@@ -49,12 +50,12 @@ export function benchmark() {
    * @param {unknown} id
    */
   async function follow(id) {
-    for (let looksAfter = 0; looksAfter < 10; ) {
-      await new Promise((resolve) => setTimeout(resolve, lookMs));
+    for (let pollsAfterEnd = 0; pollsAfterEnd < 10; ) {
+      await new Promise((resolve) => setTimeout(resolve, pollIntervalMs));
       /** @type {Benchmarks} */
       const { running, last } = await read("benchmark");
       if (last !== null && last.id === id) return show(last);
-      if (running?.id !== id) looksAfter += 1;
+      if (running?.id !== id) pollsAfterEnd += 1;
     }
     setText(statusLine, "It ended without figures.");
   }

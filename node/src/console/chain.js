@@ -1,6 +1,6 @@
 /** Compares the contract with the nodes, and shows how much a rollback of all hosts could lose. */
 import { h, pairs, panel, setText } from "./dom.js";
-import { ago, count, counted, duration } from "./format.js";
+import { ago, count, duration, pluralize } from "./format.js";
 import { memberName, nameInSlot } from "./names.js";
 
 /** @import { Report } from "../../browser/responses.ts" */
@@ -22,7 +22,7 @@ export function chainPanel() {
     update(report) {
       setText(verdict, agreement(report));
       rows.show([named(report), followed(report), read(report), anchored(report)]);
-      setText(stake, atStake(report));
+      setText(stake, describeRollbackRisk(report));
       const { id, contract } = report.status.chain;
       setText(where, contract === null ? "" : `${contract} on chain ${id}`);
     },
@@ -69,10 +69,10 @@ function anchored({ status: { anchor } }) {
  *
  * @param {Report} report
  */
-function atStake({ unanchored }) {
+function describeRollbackRisk({ unanchored }) {
   if (unanchored === null) return "";
   const { entries, ageMs } = unanchored;
   if (entries === 0) return "All entries are anchored on the chain.";
   const span = ageMs === null ? "" : `, ${duration(ageMs)} of writes`;
-  return `Not anchored on the chain yet: ${counted(entries, "entry", "entries")}${span}. A rollback of all hosts could lose that much.`;
+  return `Not anchored on the chain yet: ${pluralize(entries, "entry", "entries")}${span}. A rollback of all hosts could lose that much.`;
 }

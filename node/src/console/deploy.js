@@ -1,26 +1,26 @@
 /** The form for a new deployment: an image alone, or a whole specification. */
 
+import { change } from "./api.js";
 import { h, setText } from "./dom.js";
 import { errorMessage } from "./format.js";
-import { change } from "./read.js";
 
-/** @import { Confirmation } from "./question.js" */
+/** @import { Confirmation } from "./confirmDialog.js" */
 
 /**
- * @typedef {{ ask(confirmation: Confirmation): void, onChange(): void }} DeploymentActions
+ * @typedef {{ confirm(confirmation: Confirmation): void, onChange(): void }} DeploymentActions
  */
 
 const example =
   '{"name": "web", "health": {"kind": "http", "port": 8080}, "env": {"LEVEL": "info"}}';
 
 /**
- * `ask`: asks for confirmation if a deployment of that name exists.
+ * `confirm`: asks for confirmation if a deployment of that name exists.
  * `onChange`: called once the request was sent.
  *
  * @param {DeploymentActions} actions
  *
  */
-export function deployForm({ ask, onChange }) {
+export function deployForm({ confirm, onChange }) {
   const image = h("input", { required: true, spellcheck: "false", placeholder: "nginx:1.29" });
   const replicas = h("input", { type: "number", min: 0, max: 100, placeholder: "1" });
   const port = h("input", { type: "number", min: 1, max: 65_535, placeholder: "none" });
@@ -47,12 +47,12 @@ export function deployForm({ ask, onChange }) {
     event.preventDefault();
     setText(statusLine, "");
     try {
-      const request = filledIn();
+      const request = readForm();
       await change("POST", "api/v1/deployments", request).then(
-        () => onAsked(request),
+        () => onSubmitted(request),
         (error) => {
           if (error.code !== "deployment.exists") throw error;
-          askToReplace(request);
+          confirmReplacement(request);
         },
       );
     } catch (error) {
@@ -61,31 +61,31 @@ export function deployForm({ ask, onChange }) {
   }
 
   /** Empty fields are not sent: they get their default, or keep their value. */
-  function filledIn() {
+  function readForm() {
     const request = {
       image: image.value.trim(),
       ...(replicas.value === "" ? {} : { replicas: replicas.valueAsNumber }),
       ...(port.value === "" ? {} : { ports: [{ port: port.valueAsNumber }] }),
-      ...furtherIn(more.value),
+      ...parseExtraFields(more.value),
     };
     return { name: nameFor(request.image), ...request };
   }
 
   /** @param {{ name: string }} request */
-  function askToReplace(request) {
-    ask({
+  function confirmReplacement(request) {
+    confirm({
       title: `${request.name} runs already: replace its image?`,
       about: "What you did not fill in stays as it is.",
       yes: "Replace",
       async act() {
         await change("POST", "deploy", request);
-        onAsked(request);
+        onSubmitted(request);
       },
     });
   }
 
   /** @param {{ name: string }} request */
-  function onAsked({ name }) {
+  function onSubmitted({ name }) {
     setText(statusLine, `Asked for ${name}.`);
     element.reset();
     rest.open = false;
@@ -110,7 +110,7 @@ function nameFor(image) {
  * @param {string} text
  * @returns {object}
  */
-function furtherIn(text) {
+function parseExtraFields(text) {
   if (text.trim() === "") return {};
   try {
     return JSON.parse(text);

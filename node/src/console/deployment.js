@@ -1,18 +1,19 @@
 /** One deployment: its replicas, what happened to it last, and what they print. */
-import { h, keepList, setAttribute, setText } from "./dom.js";
-import { count, duration, errorMessage, placeOf, timeOf } from "./format.js";
+
+import { change, read, readText } from "./api.js";
+import { h, setAttribute, setText, syncList } from "./dom.js";
+import { count, duration, errorMessage, formatTime, hostOf } from "./format.js";
 import { memberName } from "./names.js";
-import { change, read, readText } from "./read.js";
 import { liveTable } from "./table.js";
 
 /** @import { Deployment, DeploymentEvent, Replica } from "../../browser/responses.ts" */
 /** @import { DeploymentActions } from "./deploy.js" */
 /** @import { Attributes, Component } from "./dom.js" */
-/** @import { Confirmation } from "./question.js" */
+/** @import { Confirmation } from "./confirmDialog.js" */
 /** @import { Columns } from "./table.js" */
 
-const happeningsMax = 6;
-const logsEveryMs = 3_000;
+const eventsMax = 6;
+const logsIntervalMs = 3_000;
 /** @type {Record<string, string>} */
 const tones = { healthy: "good", unhealthy: "bad", exited: "bad", lost: "bad", silent: "bad" };
 
@@ -25,12 +26,12 @@ const columns = {
   }),
   "Time in state": ({ sinceMs }) => duration(Date.now() - sinceMs),
   Restarts: ({ restarts }) => (restarts === 0 ? "–" : count(restarts)),
-  URLs: { links: ({ urls }) => urls.map(({ url }) => ({ text: placeOf(url), href: url })) },
+  URLs: { links: ({ urls }) => urls.map(({ url }) => ({ text: hostOf(url), href: url })) },
   Reason: ({ reason }) => reason ?? "–",
 };
 
 /**
- * `ask`: asks for confirmation before the deployment is removed.
+ * `confirm`: asks for confirmation before the deployment is removed.
  * `onChange`: called once this page has changed it.
  *
  * @param {string} name
@@ -38,13 +39,17 @@ const columns = {
  * @returns {Component<{ deployment: Deployment, mayChange: boolean }>}
  *
  */
-export function deploymentView(name, { ask, onChange }) {
+export function deploymentView(name, { confirm, onChange }) {
   const state = h("span", { class: "badge" });
   const image = h("p", { class: "quiet hash" });
   const [release, waiting] = [h("p", { class: "waiting" }), h("p", { class: "waiting" })];
-  const replicas = liveTable({ title: `Replicas of ${name}`, columns, keyOf: ({ id }) => id });
-  const [tools, past, logs] = [toolsOf(name, { ask, onChange }), pastOf(name), logsOf(name)];
-  const placement = placementOf();
+  const replicas = liveTable({ title: `Replicas of ${name}`, columns, getKey: ({ id }) => id });
+  const [tools, past, logs] = [
+    deploymentControls(name, { confirm, onChange }),
+    eventList(name),
+    logView(name),
+  ];
+  const placement = placementList();
   const title = h("h2", { id: `deployment-${name}` }, name, " ", state);
   const head = h("div", { class: "head" }, title, tools.element);
   const below = h("div", { class: "columns two" }, past.element, logs.element);
@@ -55,11 +60,11 @@ export function deploymentView(name, { ask, onChange }) {
       ...[head, image, release, waiting, replicas.element, placement.element, below],
     ),
     update({ deployment, mayChange }) {
-      const [text, tone] = summaryOf(deployment);
+      const [text, tone] = summarize(deployment);
       setText(state, text);
       setAttribute(state, "data-tone", tone);
-      setText(image, imageOf(deployment));
-      setText(release, releaseOf(deployment));
+      setText(image, describeImage(deployment));
+      setText(release, describeRollout(deployment));
       setText(waiting, deployment.waiting === null ? "" : `It waits: ${deployment.waiting}`);
       replicas.show(
         deployment.replicas.map((replica) => ({ ...replica, done: isDone(replica, deployment) })),
@@ -78,11 +83,11 @@ export function deploymentView(name, { ask, onChange }) {
  *
  * @returns {Component<Deployment>}
  */
-function placementOf() {
+function placementList() {
   const list = h("ul");
   const element = h("details", {}, h("summary", {}, "Reasons for the placement"), list);
   /** @type {(replicas: readonly Replica[]) => void} */
-  const show = keepList(
+  const show = syncList(
     list,
     ({ id }) => id,
     (replica) => ({
@@ -101,7 +106,7 @@ function placementOf() {
 }
 
 /** @param {Deployment} deployment */
-function summaryOf(deployment) {
+function summarize(deployment) {
   const { healthy, replicas, spec } = deployment;
   const wanted = replicas.filter((replica) => replica.wanted);
   const done = wanted.filter((replica) => isDone(replica, deployment)).length;
@@ -109,11 +114,11 @@ function summaryOf(deployment) {
     ...(healthy > 0 || done === 0 ? [`${count(healthy)} of ${count(spec.replicas)} healthy`] : []),
     ...(done > 0 ? [`${count(done)} of ${count(spec.replicas)} done`] : []),
   ].join(", ");
-  if (healthy + done >= spec.replicas && releaseOf(deployment) === "") return [text, "good"];
-  const isAiling = wanted.some(
+  if (healthy + done >= spec.replicas && describeRollout(deployment) === "") return [text, "good"];
+  const isUnhealthy = wanted.some(
     (replica) => tones[replica.state] === "bad" && !isDone(replica, deployment),
   );
-  return [text, isAiling ? "bad" : "warn"];
+  return [text, isUnhealthy ? "bad" : "warn"];
 }
 
 /**
@@ -131,7 +136,7 @@ function isDone({ state, exitCode }, { spec }) {
  *
  * @param {Deployment} deployment
  */
-function releaseOf({ replicas, generation, spec }) {
+function describeRollout({ replicas, generation, spec }) {
   const wanted = replicas.filter((replica) => replica.wanted);
   const newest = wanted.filter((replica) => replica.generation === generation).length;
   const before = wanted.length - newest;
@@ -140,7 +145,7 @@ function releaseOf({ replicas, generation, spec }) {
 }
 
 /** @param {Deployment} deployment */
-function imageOf({ spec, image, waiting }) {
+function describeImage({ spec, image, waiting }) {
   if (image === null && waiting !== null) return spec.image;
   if (image === null) return `${spec.image}, whose digest is being found out`;
   return image === spec.image ? image : `${spec.image}, which is ${image}`;
@@ -151,12 +156,12 @@ function imageOf({ spec, image, waiting }) {
  * @param {DeploymentActions} actions
  * @returns {Component<Deployment>}
  */
-function toolsOf(name, { ask, onChange }) {
+function deploymentControls(name, { confirm, onChange }) {
   const image = changeForm({
     title: "Image",
     verb: "Replace",
     input: { required: true, spellcheck: "false" },
-    shownOf: ({ spec }) => spec.image,
+    currentValue: ({ spec }) => spec.image,
     save: (input) => change("POST", "deploy", { name, image: input.value.trim() }),
     onChange,
   });
@@ -164,7 +169,7 @@ function toolsOf(name, { ask, onChange }) {
     title: "Replicas",
     verb: "Scale",
     input: { type: "number", min: 0, max: 100, required: true },
-    shownOf: ({ spec }) => String(spec.replicas),
+    currentValue: ({ spec }) => String(spec.replicas),
     save: (input) =>
       change("PATCH", `api/v1/deployments/${name}`, { replicas: input.valueAsNumber }),
     onChange,
@@ -175,17 +180,17 @@ function toolsOf(name, { ask, onChange }) {
   let hasVolumes = false;
   /**
    * @param {string} verb
-   * @param {() => Pick<Confirmation, "about" | "act">} questionOf
+   * @param {() => Pick<Confirmation, "about" | "act">} getConfirmation
    */
-  const askingButton = (verb, questionOf) => {
-    const click = () => ask({ title: `${verb} ${name}?`, yes: verb, ...questionOf() });
+  const confirmButton = (verb, getConfirmation) => {
+    const click = () => confirm({ title: `${verb} ${name}?`, yes: verb, ...getConfirmation() });
     return h("button", { type: "button", click, "aria-label": `${verb} ${name}` }, verb);
   };
-  const rollback = askingButton("Roll back", () => ({
+  const rollback = confirmButton("Roll back", () => ({
     about: `It goes back to ${former}, with the settings of then. The number of replicas stays, and so does each front whose port it had.`,
     act: () => change("POST", `${path}/rollback`).then(onChange),
   }));
-  const remove = askingButton("Remove", () => ({
+  const remove = confirmButton("Remove", () => ({
     about: hasVolumes
       ? "Its containers end. Its volumes stay, with their data."
       : "Its containers end, and nothing of it stays.",
@@ -207,11 +212,11 @@ function toolsOf(name, { ask, onChange }) {
 /**
  * Changes one thing of a deployment, and nothing else.
  *
- * @param {{ title: string, verb: string, input: Attributes, shownOf(deployment: Deployment): string, save(input: HTMLInputElement): Promise<unknown>, onChange(): void }} options
+ * @param {{ title: string, verb: string, input: Attributes, currentValue(deployment: Deployment): string, save(input: HTMLInputElement): Promise<unknown>, onChange(): void }} options
  * @returns {Component<Deployment>}
  */
-function changeForm({ title, verb, input: given, shownOf, save, onChange }) {
-  const input = h("input", given);
+function changeForm({ title, verb, input: attributes, currentValue, save, onChange }) {
+  const input = h("input", attributes);
   const statusLine = h("span", { role: "status" });
   const label = h("label", {}, h("span", {}, title), input);
   const element = h("form", { submit }, statusLine, label, h("button", {}, verb));
@@ -232,7 +237,7 @@ function changeForm({ title, verb, input: given, shownOf, save, onChange }) {
   return {
     element,
     update(deployment) {
-      const next = shownOf(deployment);
+      const next = currentValue(deployment);
       // Do not overwrite what the user is typing.
       if (next !== shown) input.value = next;
       shown = next;
@@ -246,15 +251,15 @@ function changeForm({ title, verb, input: given, shownOf, save, onChange }) {
  * @param {string} name
  * @returns {Component<Deployment>}
  */
-function pastOf(name) {
+function eventList(name) {
   const list = h("ol", { class: "changes" });
-  /** @type {(events: readonly ReturnType<typeof storyOf>[]) => void} */
-  const show = keepList(
+  /** @type {(events: readonly ReturnType<typeof describeEvent>[]) => void} */
+  const show = syncList(
     list,
     ({ key }) => key,
     ({ atMs, text }) => {
       const when = { class: "when", datetime: new Date(atMs).toISOString() };
-      const element = h("li", {}, h("time", when, timeOf(atMs)), h("span", {}, text));
+      const element = h("li", {}, h("time", when, formatTime(atMs)), h("span", {}, text));
       return { element, update: () => undefined };
     },
   );
@@ -268,7 +273,7 @@ function pastOf(name) {
       seen = now;
       read(`deployments/${name}/events?consistency=local`).then(
         (/** @type {DeploymentEvent[]} */ all) =>
-          show(all.slice(-happeningsMax).reverse().map(storyOf)),
+          show(all.slice(-eventsMax).reverse().map(describeEvent)),
         () => {
           seen = "";
         },
@@ -277,12 +282,12 @@ function pastOf(name) {
   };
 }
 
-/** @param {DeploymentEvent} happening */
-function storyOf(happening) {
-  const { atMs, replica, state, text } = happening;
-  const turn = state === null ? null : `${memberName(happening.member ?? "")} ${state}`;
-  const story = [turn, text].filter((part) => part !== null).join(": ");
-  return { key: `${atMs} ${replica} ${story}`, atMs, text: story };
+/** @param {DeploymentEvent} event */
+function describeEvent(event) {
+  const { atMs, replica, state, text } = event;
+  const transition = state === null ? null : `${memberName(event.member ?? "")} ${state}`;
+  const description = [transition, text].filter((part) => part !== null).join(": ");
+  return { key: `${atMs} ${replica} ${description}`, atMs, text: description };
 }
 
 /**
@@ -290,15 +295,15 @@ function storyOf(happening) {
  *
  * @param {string} name
  */
-function logsOf(name) {
+function logView(name) {
   const text = h("pre", { tabindex: "0", role: "region", "aria-label": `Logs of ${name}` });
   const element = h("details", {}, h("summary", {}, "Recent logs"), text);
-  let askedMs = Number.NEGATIVE_INFINITY;
+  let fetchedMs = Number.NEGATIVE_INFINITY;
   return {
     element,
     update() {
-      if (!element.open || performance.now() - askedMs < logsEveryMs) return;
-      askedMs = performance.now();
+      if (!element.open || performance.now() - fetchedMs < logsIntervalMs) return;
+      fetchedMs = performance.now();
       readText(`deployments/${name}/logs`).then(
         (logs) => setText(text, logs),
         (error) => setText(text, errorMessage(error)),

@@ -1,12 +1,12 @@
 /** Deployments: what runs where, how it is and what happened last, and controls for users who may change it. */
 
+import { ApiError, change, read } from "./api.js";
+import { confirmDialog } from "./confirmDialog.js";
 import { deployForm } from "./deploy.js";
 import { deploymentView } from "./deployment.js";
-import { h, keepList, setText } from "./dom.js";
+import { h, setText, syncList } from "./dom.js";
 import { errorMessage } from "./format.js";
 import { machineList } from "./machines.js";
-import { question } from "./question.js";
-import { ApiError, change, read } from "./read.js";
 import { onSession } from "./session.js";
 
 /** @import { Deployment, Machine, Member } from "../../browser/responses.ts" */
@@ -22,13 +22,13 @@ export function deployments() {
   let members = [];
   let mayChange = true;
   /** Once the user may not even read, asking again would not help. */
-  let mayLook = true;
-  let isAsking = false;
+  let mayRead = true;
+  let isLoading = false;
 
   async function load() {
     // Only members' machines are shown.
-    if (isAsking || members.length === 0) return;
-    isAsking = true;
+    if (isLoading || members.length === 0) return;
+    isLoading = true;
     try {
       /** @type {[Deployment[], Machine[]]} */
       const [all, machines] = await Promise.all([
@@ -38,8 +38,8 @@ export function deployments() {
       content.show({ all, machines, members, mayChange });
       setText(problem, "");
     } catch (error) {
-      mayLook = !isDenial(error);
-      content.element.hidden = !mayLook;
+      mayRead = !isDenial(error);
+      content.element.hidden = !mayRead;
       setText(
         problem,
         error instanceof ApiError && error.status === 401
@@ -47,23 +47,23 @@ export function deployments() {
           : errorMessage(error),
       );
     }
-    isAsking = false;
+    isLoading = false;
   }
 
-  async function begin() {
-    mayLook = true;
-    mayChange = await askWhetherMayChange();
+  async function open() {
+    mayRead = true;
+    mayChange = await checkWritePermission();
     await load();
   }
 
-  onSession(() => element.hidden || begin());
+  onSession(() => element.hidden || open());
   return {
     element,
-    open: begin,
+    open: open,
     /** Called once a second. */
     update(report) {
       members = report.members ?? [];
-      if (mayLook && !(element.hidden || document.hidden)) void load();
+      if (mayRead && !(element.hidden || document.hidden)) void load();
     },
   };
 }
@@ -72,7 +72,7 @@ export function deployments() {
 const isDenial = (error) => error instanceof ApiError && [401, 403].includes(error.status);
 
 /** Finds out by a change that has no effect. */
-function askWhetherMayChange() {
+function checkWritePermission() {
   const nothing = { image: "any", replicas: 0 };
   return change("POST", "api/v1/deployments/any/plan", nothing).then(
     () => true,
@@ -85,20 +85,20 @@ const denial =
 
 /** @param {{ onChange(): void }} options */
 function contentView({ onChange }) {
-  const way = h("p");
+  const hint = h("p");
   const rights = h("p", { class: "quiet" }, denial);
-  const { element: dialog, ask } = question();
-  const form = deployForm({ ask, onChange });
+  const { element: dialog, confirm } = confirmDialog();
+  const form = deployForm({ confirm, onChange });
   const list = h("div");
   /** @type {(items: readonly { deployment: Deployment, mayChange: boolean }[]) => void} */
-  const show = keepList(
+  const show = syncList(
     list,
     ({ deployment }) => deployment.name,
-    ({ deployment }) => deploymentView(deployment.name, { ask, onChange }),
+    ({ deployment }) => deploymentView(deployment.name, { confirm, onChange }),
   );
   const machineTable = machineList();
   const parts = [rights, form.element, list, machineTable.element];
-  const element = h("div", { hidden: "" }, way, ...parts, dialog);
+  const element = h("div", { hidden: "" }, hint, ...parts, dialog);
   return {
     element,
     /** @param {{ all: readonly Deployment[], machines: readonly Machine[], members: readonly Member[], mayChange: boolean }} data */
@@ -110,7 +110,7 @@ function contentView({ onChange }) {
       const isNothing = all.length === 0 && !canRun;
       element.hidden = false;
       for (const part of parts) part.hidden = isNothing;
-      setText(way, isNothing ? wayToBegin(known) : "");
+      setText(hint, isNothing ? setupHint(known) : "");
       if (isNothing) return;
       rights.hidden = mayChange;
       form.element.hidden = !mayChange;
@@ -121,8 +121,8 @@ function contentView({ onChange }) {
 }
 
 /** @param {readonly Machine[]} machines */
-function wayToBegin(machines) {
-  const whys = [...new Set(machines.flatMap(({ reason }) => reason ?? []))];
-  const why = whys.length === 0 ? "" : `: ${whys.join("; ")}`;
+function setupHint(machines) {
+  const reasons = [...new Set(machines.flatMap(({ reason }) => reason ?? []))];
+  const why = reasons.length === 0 ? "" : `: ${reasons.join("; ")}`;
   return `No member can run containers${why}. To have that, start nodes with DOCKER_SOCKET=/var/run/docker.sock.`;
 }

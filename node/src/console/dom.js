@@ -1,13 +1,13 @@
 /** Elements without a framework: made once, then changed only where what they show has changed. */
 
-import { shortOf } from "./format.js";
+import { abbreviate } from "./format.js";
 
 /** @import { Report, Reports } from "../../browser/responses.ts" */
 
 /**
  * @typedef {Record<string, ((event: Event) => unknown) | string | number | boolean | null>} Attributes
  * @typedef {{ element: HTMLElement, update(report: Report, reports: Reports): void }} Panel A part of a view that shows the reports.
- * @typedef {{ element: HTMLElement, update?(report: Report): void, open?(argument: string): unknown, silent?(): void }} View A tab of the console.
+ * @typedef {{ element: HTMLElement, update?(report: Report): void, open?(argument: string): unknown, showUnreachable?(): void }} View A tab of the console.
  */
 
 /**
@@ -25,15 +25,15 @@ const svgTags = new Set(["svg", "g", "path", "circle", "line", "text"]);
  *
  * @template {keyof HTMLElementTagNameMap | keyof SVGElementTagNameMap} Tag
  * @param {Tag} tag
- * @param {Attributes} given functions become event listeners; null and false are omitted
+ * @param {Attributes} attributes functions become event listeners; null and false are omitted
  * @param {...(Node | string | null)} children
  * @returns {Tag extends keyof HTMLElementTagNameMap ? HTMLElementTagNameMap[Tag] : SVGElement}
  */
-export function h(tag, given = {}, ...children) {
+export function h(tag, attributes = {}, ...children) {
   const element = svgTags.has(tag)
     ? document.createElementNS("http://www.w3.org/2000/svg", tag)
     : document.createElement(tag);
-  for (const [name, value] of Object.entries(given)) {
+  for (const [name, value] of Object.entries(attributes)) {
     if (typeof value === "function") element.addEventListener(name, value);
     else setAttribute(element, name, value);
   }
@@ -66,23 +66,23 @@ export function setText(element, text) {
  *
  * @template Item
  * @param {Element} parent
- * @param {(item: Item, index: number) => unknown} keyOf
+ * @param {(item: Item, index: number) => unknown} getKey
  * @param {(item: Item) => Component<Item, Element>} make called once for each key: gives `{ element, update(item) }`
  * @returns {(items: readonly Item[]) => void}
  *
  */
-export function keepList(parent, keyOf, make) {
+export function syncList(parent, getKey, make) {
   /** @type {Map<unknown, Component<Item, Element>>} */
   const known = new Map();
   return (items) => {
-    const keys = new Set(items.map(keyOf));
+    const keys = new Set(items.map(getKey));
     for (const [key, { element }] of known) {
       if (keys.has(key)) continue;
       element.remove();
       known.delete(key);
     }
     for (const [at, item] of items.entries()) {
-      const key = keyOf(item, at);
+      const key = getKey(item, at);
       const row = known.get(key) ?? make(item);
       known.set(key, row);
       row.update(item);
@@ -100,7 +100,7 @@ export function keepList(parent, keyOf, make) {
  * @param {...Node} details
  */
 export function shortHash(hash, label, ...details) {
-  const summary = h("summary", {}, label, h("code", {}, shortOf(hash)));
+  const summary = h("summary", {}, label, h("code", {}, abbreviate(hash)));
   return h("details", { class: "short-hash" }, summary, h("code", {}, hash), ...details);
 }
 

@@ -1,9 +1,9 @@
 /** Drills: hand over the leadership, and measure how many writes the cluster takes. */
 import { benchmark } from "./benchmark.js";
+import { admittedMembers } from "./clusterState.js";
 import { h, panel, setText } from "./dom.js";
-import { ask } from "./etcd.js";
-import { seated } from "./facts.js";
-import { errorMessage, linkOf, placeOf } from "./format.js";
+import { callEtcd } from "./etcd.js";
+import { errorMessage, hostOf, webUrl } from "./format.js";
 import { memberName } from "./names.js";
 
 /** @import { Member, Report, Status } from "../../browser/responses.ts" */
@@ -53,12 +53,12 @@ function handOver() {
     start.disabled = true;
     setText(statusLine, "Handing over…");
     try {
-      const { members: known } = await ask("cluster/member/list", {});
+      const { members: known } = await callEtcd("cluster/member/list", {});
       const endpoint = members.find(({ wallet }) => wallet === choice.value)?.endpoint ?? "";
       const target = known.find(({ clientURLs }) => clientURLs.includes(endpoint));
       if (target === undefined)
         throw new Error("That member has left the cluster. Choose another.");
-      await ask("maintenance/transfer-leadership", { targetID: target.ID });
+      await callEtcd("maintenance/transfer-leadership", { targetID: target.ID });
     } catch (error) {
       drill = null;
       setText(statusLine, errorMessage(error));
@@ -84,12 +84,12 @@ function handOver() {
       statusLine,
     ),
     update(report) {
-      members = seated(report);
+      members = admittedMembers(report);
       const { leader, role } = report.status;
       offer(members.filter(({ wallet }) => wallet !== leader?.wallet));
       form.hidden = role !== "leader";
       elsewhere.hidden = role === "leader";
-      showWay(elsewhere, leader);
+      showLeaderLink(elsewhere, leader);
       if (drill === null || leader === null || leader.wallet === drill.from) return;
       const tookMs = Math.round(performance.now() - drill.sinceMs);
       setText(
@@ -107,7 +107,7 @@ function handOver() {
  * @param {HTMLElement} element
  * @param {Status["leader"]} leader
  */
-function showWay(element, leader) {
+function showLeaderLink(element, leader) {
   const text =
     leader === null ? "There is no leader to hand over." : "Only the leader hands over: ";
   const shown = leader?.wallet ?? "none";
@@ -119,8 +119,8 @@ function showWay(element, leader) {
       : [
           h(
             "a",
-            { href: linkOf(`${leader.endpoint}/#drills`) },
-            `the console of ${memberName(leader.wallet)} at ${placeOf(leader.endpoint)}`,
+            { href: webUrl(`${leader.endpoint}/#drills`) },
+            `the console of ${memberName(leader.wallet)} at ${hostOf(leader.endpoint)}`,
           ),
         ];
   element.replaceChildren(text, ...to);

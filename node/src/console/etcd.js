@@ -10,7 +10,7 @@ import { credentials } from "./session.js";
  * @returns {Promise<EtcdResponses[Path]>}
  * @throws Error whose message is for the user
  */
-export async function ask(path, body) {
+export async function callEtcd(path, body) {
   let response;
   try {
     response = await fetch(`v3/${path}`, {
@@ -21,13 +21,13 @@ export async function ask(path, body) {
   } catch {
     throw new Error("This node cannot serve the store at the moment.");
   }
-  const answer = await response.json();
-  if (response.ok) return answer;
-  throw new Error(wordsFor[answer.message] ?? answer.message);
+  const result = await response.json();
+  if (response.ok) return result;
+  throw new Error(friendlyMessages[result.message] ?? result.message);
 }
 
 /** @type {Record<string, string>} */
-const wordsFor = {
+const friendlyMessages = {
   "etcdserver: user name is empty": "Permissions are on: sign in to see the store.",
   "etcdserver: permission denied": "This user may not do that.",
   "etcdserver: invalid auth token": "The session has ended: sign in again.",
@@ -40,15 +40,16 @@ export function toBase64(bytes) {
   return btoa(text);
 }
 
-export const fromBase64 = (text = "") => Uint8Array.from(atob(text), (one) => one.charCodeAt(0));
+export const fromBase64 = (text = "") =>
+  Uint8Array.from(atob(text), (character) => character.charCodeAt(0));
 /** @param {string} text */
-export const bytesOf = (text) => new TextEncoder().encode(text);
+export const encodeText = (text) => new TextEncoder().encode(text);
 
 /**
  * @param {Uint8Array} bytes
  * @returns null if the bytes are not text
  */
-export function textOf(bytes) {
+export function decodeText(bytes) {
   try {
     return new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(bytes);
   } catch {
@@ -61,17 +62,17 @@ export function textOf(bytes) {
  *
  * @param {Uint8Array} bytes
  */
-export const shownAs = (bytes) =>
-  textOf(bytes) ?? `0x${[...bytes].map((byte) => byte.toString(16).padStart(2, "0")).join("")}`;
+export const formatBytes = (bytes) =>
+  decodeText(bytes) ?? `0x${[...bytes].map((byte) => byte.toString(16).padStart(2, "0")).join("")}`;
 
 /** @param {Uint8Array} bytes */
-export function percentOf(bytes) {
+export function toPercent(bytes) {
   /** @param {number} byte */
   const coded = (byte) => `%${byte.toString(16).padStart(2, "0")}`;
   return [...bytes]
     .map((byte) => {
-      const one = String.fromCharCode(byte);
-      return /[\w.~-]/.test(one) ? one : coded(byte);
+      const character = String.fromCharCode(byte);
+      return /[\w.~-]/.test(character) ? character : coded(byte);
     })
     .join("");
 }
@@ -81,7 +82,7 @@ export function fromPercent(text) {
   const parts = text.match(/%[0-9a-f]{2}|[^%]/gi) ?? [];
   return Uint8Array.from(
     parts.flatMap((part) =>
-      part.length === 3 ? [Number.parseInt(part.slice(1), 16)] : [...bytesOf(part)],
+      part.length === 3 ? [Number.parseInt(part.slice(1), 16)] : [...encodeText(part)],
     ),
   );
 }
@@ -91,7 +92,7 @@ export function fromPercent(text) {
  *
  * @param {Uint8Array} prefix
  */
-export function endOf(prefix) {
+export function prefixEnd(prefix) {
   const last = prefix.findLastIndex((byte) => byte < 0xff);
   if (last < 0) return Uint8Array.of(0);
   const end = prefix.slice(0, last + 1);
@@ -99,7 +100,7 @@ export function endOf(prefix) {
   return end;
 }
 
-const own = bytesOf("dstack-cluster/");
+const own = encodeText("dstack-cluster/");
 
 /**
  * The ranges of keys with `prefix`, from one key on. The cluster's own keys are left out unless the prefix names them.
@@ -109,11 +110,11 @@ const own = bytesOf("dstack-cluster/");
  *
  * @returns `[from, to]` of each range, in their order
  */
-export function rangesOf(prefix, from) {
+export function keyRanges(prefix, from) {
   const isAround = prefix.length < own.length && prefix.every((byte, at) => byte === own[at]);
-  const to = endOf(prefix);
+  const to = prefixEnd(prefix);
   if (!isAround) return [[from, to]];
-  const behind = endOf(own);
+  const behind = prefixEnd(own);
   if (isBefore(from, own)) {
     return [
       [from, own],
@@ -124,10 +125,10 @@ export function rangesOf(prefix, from) {
 }
 
 /**
- * @param {Uint8Array} one
+ * @param {Uint8Array} character
  * @param {Uint8Array} other
  */
-function isBefore(one, other) {
-  const at = one.findIndex((byte, index) => byte !== other[index]);
-  return at < 0 ? one.length < other.length : one[at] < (other[at] ?? -1);
+function isBefore(character, other) {
+  const at = character.findIndex((byte, index) => byte !== other[index]);
+  return at < 0 ? character.length < other.length : character[at] < (other[at] ?? -1);
 }

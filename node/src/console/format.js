@@ -19,16 +19,16 @@ export const cores = (cpu) => `${cpu} ${cpu === 1 ? "core" : "cores"}`;
  *
  * @param {number} value
  * @param {string} one
- * @param {string} many
+ * @param {string} total
  */
-export function counted(value, one, many = `${one}s`) {
-  return `${count(value)} ${value === 1 ? one : many}`;
+export function pluralize(value, one, total = `${one}s`) {
+  return `${count(value)} ${value === 1 ? one : total}`;
 }
 
 const dayMs = 86_400_000;
 
 /** @param {number} ms */
-export function timeOf(ms) {
+export function formatTime(ms) {
   return (Math.abs(Date.now() - ms) < dayMs / 2 ? times : days).format(ms);
 }
 
@@ -66,14 +66,14 @@ export const latency = (ms) => `${ms < 10 ? ms.toFixed(1) : count(ms)} ms`;
  *
  * @param {string} endpoint
  */
-export const linkOf = (endpoint) => (/^https?:/.test(endpoint) ? endpoint : null);
+export const webUrl = (endpoint) => (/^https?:/.test(endpoint) ? endpoint : null);
 
 /**
  * A member's endpoint without its scheme.
  *
  * @param {string | null} endpoint
  */
-export function placeOf(endpoint) {
+export function hostOf(endpoint) {
   return URL.parse(endpoint ?? "")?.host ?? "";
 }
 
@@ -87,7 +87,7 @@ const unitDigits = 18;
  */
 export function amount(smallest, token) {
   if (token !== null && !/^0x0+$/.test(token)) {
-    return `${numbers.format(BigInt(smallest))} of ${shortOf(token)}`;
+    return `${numbers.format(BigInt(smallest))} of ${abbreviate(token)}`;
   }
   const text = units(smallest);
   return `${text} ${text === "1" ? "coin" : "coins"}`;
@@ -120,7 +120,7 @@ export function amounts(all) {
  *
  * @param {string} address
  */
-export const shortOf = (address) => `${address.slice(0, 6)}…${address.slice(-4)}`;
+export const abbreviate = (address) => `${address.slice(0, 6)}…${address.slice(-4)}`;
 
 /** @param {unknown} error an Error, or a plain object from a wallet */
 export const errorMessage = (error) =>

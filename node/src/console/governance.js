@@ -1,9 +1,10 @@
 /** Votes: what is proposed, what it would do and how it stands; and the numbers that the cluster follows. */
-import { h, keepList, tile } from "./dom.js";
-import { amount, count, counted, units } from "./format.js";
-import { livePage } from "./page.js";
+
+import { read } from "./api.js";
+import { h, syncList, tile } from "./dom.js";
+import { amount, count, pluralize, units } from "./format.js";
+import { livePage } from "./livePage.js";
 import { proposalView } from "./proposal.js";
-import { read } from "./read.js";
 import { liveTable } from "./table.js";
 
 /** @import { Governance, Proposal } from "../../browser/responses.ts" */
@@ -16,19 +17,19 @@ import { liveTable } from "./table.js";
 
 /** The limit applies to finished proposals only: voters must see all others. */
 const shownMax = 20;
-const goingOn = new Set(["pending", "active", "succeeded", "queued"]);
+const openPhases = new Set(["pending", "active", "succeeded", "queued"]);
 
 /** @returns {View} */
 export function governance() {
-  const empty = howToBegin();
+  const empty = emptyHint();
   const [top, parameters] = [figures(), parameterTable()];
   const list = h("div");
   const none = h("p", { class: "quiet" }, "Nothing was proposed yet.");
   /** @type {(proposals: readonly Proposal[]) => void} */
-  const show = keepList(list, ({ id }) => id, proposalView);
+  const show = syncList(list, ({ id }) => id, proposalView);
   const content = h("div", { hidden: "" }, top.element, none, list, parameters.element);
 
-  async function ask() {
+  async function refresh() {
     /** @type {[Governance, Proposal[]]} */
     const [state, proposals] = await Promise.all([
       read("governance?consistency=local"),
@@ -41,10 +42,10 @@ export function governance() {
     none.hidden = proposals.length > 0;
     top.update(state, proposals);
     parameters.update(state);
-    show(proposals.filter(({ phase }, at) => at < shownMax || goingOn.has(phase)));
+    show(proposals.filter(({ phase }, at) => at < shownMax || openPhases.has(phase)));
   }
 
-  return livePage({ title: "Governance", parts: [empty, content], ask });
+  return livePage({ title: "Governance", parts: [empty, content], refresh });
 }
 
 /**
@@ -55,7 +56,7 @@ function isActive(state) {
   return Object.values(state).every((part) => part !== null);
 }
 
-function howToBegin() {
+function emptyHint() {
   const command = h("code", {}, "npx dstack-cluster governance");
   const rest = " has the members follow the contracts by which its token's holders vote.";
   return h("p", { hidden: "" }, "No votes govern this cluster yet. ", command, rest);
@@ -76,7 +77,7 @@ function figures() {
       const isOpen = ({ phase }) => phase === "active";
       open.show(
         count(proposals.filter(isOpen).length),
-        `of ${counted(proposals.length, "proposal")}`,
+        `of ${pluralize(proposals.length, "proposal")}`,
       );
       staked.show(units(stakes.staked), `of ${units(supply)} tokens`);
       rewards.show(
@@ -90,7 +91,7 @@ function figures() {
 function parameterTable() {
   /** @type {Columns<[string, number]>} */
   const columns = { Parameter: ([name]) => name, Value: ([, value]) => count(value) };
-  const table = liveTable({ title: "Parameters", columns, keyOf: ([name]) => name });
+  const table = liveTable({ title: "Parameters", columns, getKey: ([name]) => name });
   const title = h("h2", { id: "parameters" }, "Parameters in force");
   return {
     element: h("section", { "aria-labelledby": "parameters" }, title, table.element),

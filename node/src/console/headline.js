@@ -1,6 +1,12 @@
 /** The console's headline: whether writes work, and how close they are to stopping. */
-import { isHeard, isInTouch, ledSince, seated, spare } from "./facts.js";
-import { counted, duration } from "./format.js";
+import {
+  admittedMembers,
+  failureTolerance,
+  isHealthy,
+  isReachable,
+  leaderSinceMs,
+} from "./clusterState.js";
+import { duration, pluralize } from "./format.js";
 import { memberName } from "./names.js";
 
 /** @import { Report, Reports, Status } from "../../browser/responses.ts" */
@@ -11,7 +17,7 @@ import { memberName } from "./names.js";
 
 /**
  * @param {Report} report
- * @param {Reports} reports each member's own report (views.js)
+ * @param {Reports} reports each member's own report (memberReports.js)
  * @returns {Headline} `more` may change from second to second
  *
  */
@@ -20,7 +26,7 @@ export function headline(report, reports) {
   if (status.leader !== null && health.ok) return withLeader(report, status.leader.wallet);
   const elsewhere = leaderElsewhere(status, reports);
   // While members elect another leader they hear each other.
-  if (elsewhere !== null && (spare(report) ?? 0) < 0) {
+  if (elsewhere !== null && (failureTolerance(report) ?? 0) < 0) {
     const more = `the others follow ${memberName(elsewhere)}`;
     return { tone: "bad", text: "This node is cut off", more };
   }
@@ -37,18 +43,18 @@ export function headline(report, reports) {
  */
 function withLeader(report, leader) {
   const leads = `${memberName(leader)} leads`;
-  const all = seated(report);
-  const missing = all.filter((member) => !isInTouch(member));
+  const all = admittedMembers(report);
+  const missing = all.filter((member) => !isHealthy(member));
   if (missing.length === 0) {
-    const since = ledSince(report);
+    const since = leaderSinceMs(report);
     const more = since === null ? "" : `for ${duration(report.timeMs - since)}`;
     return { tone: "good", text: leads, more };
   }
   const share = `${missing.length} of ${all.length}`;
-  const left = spare(report) ?? 0;
+  const left = failureTolerance(report) ?? 0;
   // The leader serves, so it reaches members that this node does not.
   if (left < 0) return { tone: "warn", text: `This node cannot reach ${share}`, more: leads };
-  const state = missing.every(isHeard) ? "recovering" : "down";
+  const state = missing.every(isReachable) ? "recovering" : "down";
   const risk = left === 0 ? "one more failure stops" : `${left + 1} more failures stop`;
   return { tone: "warn", text: `${share} ${state}: ${risk} writes`, more: leads };
 }
@@ -59,11 +65,11 @@ function withLeader(report, leader) {
  */
 function withoutLeader(report) {
   const { quorum, chain } = report.status;
-  const all = seated(report);
-  const heard = all.filter(isHeard).length;
+  const all = admittedMembers(report);
+  const heard = all.filter(isReachable).length;
   if (quorum !== null && heard < quorum) {
     const text = `${all.length - heard} of ${all.length} down: writes have stopped`;
-    return { tone: "bad", text, more: `a quorum is ${counted(quorum, "member")}` };
+    return { tone: "bad", text, more: `a quorum is ${pluralize(quorum, "member")}` };
   }
   const more =
     chain.problem === undefined

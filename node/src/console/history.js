@@ -1,7 +1,7 @@
 /** A key's earlier values from the store, with time and author as far back as the log is kept. */
 import { h } from "./dom.js";
-import { ask, fromBase64, shownAs, toBase64 } from "./etcd.js";
-import { count, timeOf } from "./format.js";
+import { callEtcd, formatBytes, fromBase64, toBase64 } from "./etcd.js";
+import { count, formatTime } from "./format.js";
 import { credentials } from "./session.js";
 
 /** @import { KeyValue, LogEntry } from "../../browser/responses.ts" */
@@ -18,29 +18,29 @@ const pagesMax = 5;
  * Newest first, back to where the key was created or the store compacted.
  *
  * @param {Uint8Array} key
- * @param {KeyValue} held what the store has of the key
+ * @param {KeyValue} stored what the store has of the key
  * @param {number} revision the store's revision when it was read
  * @returns {Promise<Version[]>}
  *
  *
  */
-export async function historyOf(key, held, revision) {
-  const past = [held];
+export async function fetchHistory(key, stored, revision) {
+  const past = [stored];
   while (past.length < stepsMax && past[past.length - 1].version !== "1") {
     const before = String(BigInt(past[past.length - 1].mod_revision) - 1n);
     const range = { key: toBase64(key), revision: before, serializable: true };
-    const { kvs = [] } = await ask("kv/range", range).catch(() => ({ kvs: [] }));
+    const { kvs = [] } = await callEtcd("kv/range", range).catch(() => ({ kvs: [] }));
     if (kvs.length === 0) break;
     past.push(kvs[0]);
   }
   // Each revision took an entry of the log: so many have come since the key was written, at the least.
-  const since = revision - Number(held.mod_revision);
-  const { written, from } = await writesOf(shownAs(key), past.length, since);
+  const since = revision - Number(stored.mod_revision);
+  const { written, from } = await findWrites(formatBytes(key), past.length, since);
   // The log may hold a newer write than was read.
-  const newest = shownAs(fromBase64(held.value));
+  const newest = formatBytes(fromBase64(stored.value));
   const first = written.findIndex(({ value }) => value === undefined || value === newest);
   const recent = first < 0 ? [] : written.slice(first);
-  return past.map((one, at) => ({ ...one, from, entry: recent[at] }));
+  return past.map((version, at) => ({ ...version, from, entry: recent[at] }));
 }
 
 /**
@@ -53,7 +53,7 @@ export async function historyOf(key, held, revision) {
  *
  * @returns `from`: how far back the log was read
  */
-async function writesOf(name, wanted, since) {
+async function findWrites(name, wanted, since) {
   const written = [];
   let from = (await logPage("limit=1")).lastIndex - since + 1;
   for (let page = 0; page < pagesMax && written.length < wanted; page += 1) {
@@ -114,13 +114,13 @@ function row({ mod_revision: revision, value, entry, from }) {
   const when =
     entry === undefined
       ? `before entry ${count(from)}`
-      : `${timeOf(entry.time)}, entry ${count(entry.index)} of term ${entry.term}`;
+      : `${formatTime(entry.time)}, entry ${count(entry.index)} of term ${entry.term}`;
   return h(
     "tr",
     {},
     h("td", {}, count(Number(revision))),
     h("td", {}, when),
     h("td", {}, entry?.author ?? "–"),
-    h("td", {}, shownAs(fromBase64(value)).slice(0, 200)),
+    h("td", {}, formatBytes(fromBase64(value)).slice(0, 200)),
   );
 }

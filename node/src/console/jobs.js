@@ -1,14 +1,15 @@
 /** Jobs by their states, and one with all that happened to it. */
-import { h, keepList, pairs, setAttribute, setText } from "./dom.js";
-import { amount, cores, count, duration, shortOf, timeOf } from "./format.js";
-import { read } from "./read.js";
+
+import { read } from "./api.js";
+import { h, pairs, setAttribute, setText, syncList } from "./dom.js";
+import { abbreviate, amount, cores, count, duration, formatTime } from "./format.js";
 import { liveTable } from "./table.js";
 
 /** @import { Job, JobEvent, JobStats } from "../../browser/responses.ts" */
 /** @import { Columns } from "./table.js" */
 
 const listedMax = 20;
-const atWork = new Set(["preparing", "running"]);
+const activeStates = new Set(["preparing", "running"]);
 /** @type {Record<string, string>} */
 const tones = {
   running: "lead",
@@ -19,9 +20,9 @@ const tones = {
   expired: "bad",
 };
 
-/** @param {string | null} whose an address, or null */
-const workerLink = (whose) =>
-  whose === null ? "–" : { text: shortOf(whose), href: `#jobs/${whose}` };
+/** @param {string | null} address an address, or null */
+const workerLink = (address) =>
+  address === null ? "–" : { text: abbreviate(address), href: `#jobs/${address}` };
 
 /** @param {Job} job */
 const formatReward = ({ reward, token }) => (reward === "0" ? "–" : amount(reward, token));
@@ -34,7 +35,7 @@ const columns = {
     tone: tones[status],
   }),
   Progress: ({ status, progress }) =>
-    atWork.has(status) ? { text: `${Math.round(progress)} %`, share: progress } : "–",
+    activeStates.has(status) ? { text: `${Math.round(progress)} %`, share: progress } : "–",
   Age: ({ createdMs }) => duration(Date.now() - createdMs),
   Worker: ({ worker }) => workerLink(worker),
   Reward: formatReward,
@@ -46,13 +47,13 @@ const columns = {
  * @param {{ onChoice(): void }} options
  */
 export function jobList({ onChoice }) {
-  const table = liveTable({ title: "Jobs", columns, keyOf: ({ id }) => id });
+  const table = liveTable({ title: "Jobs", columns, getKey: ({ id }) => id });
   const rest = h("p", { class: "quiet rest" });
   const choices = h("div", { class: "choices", role: "group", "aria-label": "State" });
   /** "": the newest of any. */
   let chosen = "";
-  /** @type {(states: readonly { state: string, many: number }[]) => void} */
-  const offer = keepList(
+  /** @type {(states: readonly { state: string, total: number }[]) => void} */
+  const offer = syncList(
     choices,
     ({ state }) => state,
     ({ state }) => {
@@ -63,8 +64,8 @@ export function jobList({ onChoice }) {
       const element = h("button", { type: "button", click });
       return {
         element,
-        update({ many }) {
-          setText(element, state === "" ? "Newest" : `${state} ${count(many)}`);
+        update({ total }) {
+          setText(element, state === "" ? "Newest" : `${state} ${count(total)}`);
           setAttribute(element, "aria-pressed", String(state === chosen));
         },
       };
@@ -76,27 +77,27 @@ export function jobList({ onChoice }) {
     /** @param {JobStats} stats */
     async load({ jobs, byStatus }) {
       element.hidden = jobs === 0;
-      const states = Object.entries(byStatus).map(([state, many]) => ({ state, many }));
+      const states = Object.entries(byStatus).map(([state, total]) => ({ state, total }));
       offer([
-        { state: "", many: jobs },
-        ...states.filter(({ state, many }) => many > 0 || state === chosen),
+        { state: "", total: jobs },
+        ...states.filter(({ state, total }) => total > 0 || state === chosen),
       ]);
       const requested = chosen;
       const all =
-        requested === "" ? jobs : (states.find(({ state }) => state === requested)?.many ?? 0);
+        requested === "" ? jobs : (states.find(({ state }) => state === requested)?.total ?? 0);
       const skip = Math.max(0, all - listedMax);
       const filter = requested === "" ? "" : `&status=${requested}`;
       /** @type {Job[]} */
       const found = await read(`jobs?consistency=local&limit=${listedMax}&skip=${skip}${filter}`);
       if (requested !== chosen) return;
       table.show(found.reverse());
-      setText(rest, restOf(all));
+      setText(rest, describeRemainder(all));
     },
   };
 }
 
 /** @param {number} all */
-function restOf(all) {
+function describeRemainder(all) {
   if (all === 0) return "No job is in this state any more.";
   return all > listedMax ? `The newest ${listedMax} of ${count(all)}.` : "";
 }
@@ -105,7 +106,7 @@ function restOf(all) {
 const facts = {
   State: ({ status, attempt }) => (attempt > 1 ? `${status}, attempt ${attempt}` : status),
   "Waits for": ({ after = [], notBefore }) =>
-    [...after, ...(notBefore ? [timeOf(1_000 * notBefore)] : [])].join(", ") || "–",
+    [...after, ...(notBefore ? [formatTime(1_000 * notBefore)] : [])].join(", ") || "–",
   Creator: ({ creator }) => creator,
   "Image or module": (job) =>
     ("image" in job ? job.image : undefined) ??
@@ -117,7 +118,7 @@ const facts = {
     replication === 1
       ? "–"
       : `${submittedBy.length} answered; ${replication} have to come to the same${status === "open" ? ", and another one is awaited" : ""}`,
-  Deadline: ({ deadline }) => timeOf(1_000 * deadline),
+  Deadline: ({ deadline }) => formatTime(1_000 * deadline),
   Reward: formatReward,
   Settled: ({ chain }) => (chain === null ? "–" : (chain.closedIn ?? "not by the contract yet")),
   Quality: ({ quality }) => (quality === null ? "–" : `${quality} of 100`),
@@ -126,7 +127,7 @@ const facts = {
 };
 
 /** @type {Record<string, string>} */
-const words = {
+const eventLabels = {
   created: "asked for",
   funded: "funded on the chain",
   ready: "its turn came",
@@ -140,21 +141,21 @@ const words = {
   cancelled: "called off",
   reverted: "the chain took back its block",
 };
-const blamed = new Set(["failed", "lost", "rejected", "reverted"]);
+const failureEvents = new Set(["failed", "lost", "rejected", "reverted"]);
 
 /** @param {JobEvent} jobEvent */
-function story({ event, from, error, by, reason }) {
+function describeEvent({ event, from, error, by, reason }) {
   if (reason !== undefined) return `offered by ${reason}`;
   if (event === "cancelled" && by === null) return `called off: ${error}`;
   if (event === "lost" && from === "assigned") return "did not take it";
-  const text = words[event] ?? event;
-  return blamed.has(event) && error !== null ? `${text}: ${error}` : text;
+  const text = eventLabels[event] ?? event;
+  return failureEvents.has(event) && error !== null ? `${text}: ${error}` : text;
 }
 
 /** @type {Columns<JobEvent>} */
 const past = {
-  Time: ({ atMs }) => timeOf(atMs),
-  Event: story,
+  Time: ({ atMs }) => formatTime(atMs),
+  Event: describeEvent,
   "New state": ({ to }) => ({ text: to, tone: to === "running" ? undefined : tones[to] }),
   Worker: ({ worker }) => workerLink(worker),
 };
@@ -165,7 +166,7 @@ export function jobView() {
   const about = pairs(Object.keys(facts));
   const files = h("ul", { class: "files", "aria-label": "Result" });
   /** @type {(files: readonly { cid: string, name: string }[]) => void} */
-  const showFiles = keepList(
+  const showFiles = syncList(
     files,
     ({ cid, name }) => `${cid}/${name}`,
     ({ cid, name }) => ({
@@ -173,11 +174,11 @@ export function jobView() {
       update: () => undefined,
     }),
   );
-  const history = liveTable({ title: "History", columns: past, keyOf: (_, at) => at });
+  const history = liveTable({ title: "History", columns: past, getKey: (_, at) => at });
   const output = outputView();
   const left = h("div", {}, about.element, files, output.element);
-  const columnsOf = h("div", { class: "columns two" }, left, h("div", {}, history.element));
-  const element = h("section", { class: "opened", hidden: "" }, title, columnsOf);
+  const layout = h("div", { class: "columns two" }, left, h("div", {}, history.element));
+  const element = h("section", { class: "opened", hidden: "" }, title, layout);
   /** @type {string | null} */
   let id = null;
   return {
@@ -194,7 +195,7 @@ export function jobView() {
       /** @type {[Job, JobEvent[]]} */
       const [job, rows] = await Promise.all([read(`jobs/${id}`), read(`jobs/${id}/events`)]);
       setText(title, `Job ${job.id}`);
-      about.show(Object.values(facts).map((factOf) => factOf(job)));
+      about.show(Object.values(facts).map((format) => format(job)));
       showFiles(job.result.map((cid, at) => ({ cid, name: job.resultNames?.[at] ?? cid })));
       history.show(rows);
       await output.show(job);
@@ -213,11 +214,11 @@ function outputView() {
   async function fetchText() {
     if (!element.open) return;
     /** @type {{ output?: string, text?: string }} */
-    const said = await read(`jobs/${id}/${hasResult ? "output" : "log"}`).catch(() => ({
+    const response = await read(`jobs/${id}/${hasResult ? "output" : "log"}`).catch(() => ({
       text: "",
     }));
     const none = hasResult ? "Nothing." : "Nothing so far, or its worker does not share it.";
-    setText(text, said.output || said.text || none);
+    setText(text, response.output || response.text || none);
   }
 
   return {

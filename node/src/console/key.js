@@ -1,8 +1,16 @@
 /** One key: its value to edit on what was read, how it came about, and the proof of it. */
 import { h, setText } from "./dom.js";
-import { ask, bytesOf, fromBase64, percentOf, shownAs, textOf, toBase64 } from "./etcd.js";
+import {
+  callEtcd,
+  decodeText,
+  encodeText,
+  formatBytes,
+  fromBase64,
+  toBase64,
+  toPercent,
+} from "./etcd.js";
 import { count, errorMessage } from "./format.js";
-import { historyOf, historyTable } from "./history.js";
+import { fetchHistory, historyTable } from "./history.js";
 import { credentials } from "./session.js";
 
 /** @import { KeyValue } from "../../browser/responses.ts" */
@@ -15,12 +23,12 @@ import { credentials } from "./session.js";
 export function keyView({ onChange }) {
   const past = historyTable();
   const form = keyForm({
-    save: (value) => write({ request_put: { value, ...leaseOf(held) } }),
+    save: (value) => write({ request_put: { value, ...keepLease(stored) } }),
     remove: () => write({ request_delete_range: {} }),
     async proof() {
       if (key === null) return;
-      form.say("Waiting for members to sign…");
-      form.say(await saveProof(key));
+      form.showStatus("Waiting for members to sign…");
+      form.showStatus(await saveProof(key));
     },
     reload: () => show(key),
   });
@@ -32,21 +40,21 @@ export function keyView({ onChange }) {
    *
    * @type {KeyValue | null}
    */
-  let held = null;
+  let stored = null;
 
   /** @param {Uint8Array | null} next */
   async function show(next) {
     key = next;
     element.hidden = key === null;
     if (key === null) return;
-    form.say("");
+    form.showStatus("");
     try {
-      const { header, kvs = [] } = await ask("kv/range", { key: toBase64(key) });
-      held = kvs[0] ?? null;
-      form.present(key, held);
-      past.show(held === null ? [] : await historyOf(key, held, Number(header.revision)));
+      const { header, kvs = [] } = await callEtcd("kv/range", { key: toBase64(key) });
+      stored = kvs[0] ?? null;
+      form.present(key, stored);
+      past.show(stored === null ? [] : await fetchHistory(key, stored, Number(header.revision)));
     } catch (error) {
-      form.say(errorMessage(error));
+      form.showStatus(errorMessage(error));
     }
   }
 
@@ -54,13 +62,13 @@ export function keyView({ onChange }) {
   async function write(operation) {
     if (key === null) return;
     try {
-      if (await replace(key, held, operation)) {
+      if (await replace(key, stored, operation)) {
         await show(key);
-        form.say("Written.");
+        form.showStatus("Written.");
         onChange();
-      } else form.say("Not written: it has changed since it was read. Read it again.");
+      } else form.showStatus("Not written: it has changed since it was read. Read it again.");
     } catch (error) {
-      form.say(errorMessage(error));
+      form.showStatus(errorMessage(error));
     }
   }
 
@@ -70,23 +78,23 @@ export function keyView({ onChange }) {
 /**
  * A put without its lease would keep the key for good.
  *
- * @param {KeyValue | null} held
+ * @param {KeyValue | null} stored
  */
-const leaseOf = (held) => (held?.lease === undefined ? {} : { lease: held.lease });
+const keepLease = (stored) => (stored?.lease === undefined ? {} : { lease: stored.lease });
 
 /**
  * @param {Uint8Array} key
- * @param {KeyValue | null} held
+ * @param {KeyValue | null} stored
  * @param {Record<string, object>} operation
  * @returns whether the key still held what was read, and so was written
  */
-async function replace(key, held, operation) {
+async function replace(key, stored, operation) {
   const coded = toBase64(key);
-  const [[kind, given]] = Object.entries(operation);
-  const revision = held?.mod_revision ?? "0";
-  const { succeeded } = await ask("kv/txn", {
+  const [[kind, fields]] = Object.entries(operation);
+  const revision = stored?.mod_revision ?? "0";
+  const { succeeded } = await callEtcd("kv/txn", {
     compare: [{ key: coded, target: "MOD", result: "EQUAL", mod_revision: revision }],
-    success: [{ [kind]: { key: coded, ...given } }],
+    success: [{ [kind]: { key: coded, ...fields } }],
   });
   return succeeded === true;
 }
@@ -97,7 +105,7 @@ async function replace(key, held, operation) {
  */
 export async function saveProof(key) {
   try {
-    const response = await fetch(`proof?key=${percentOf(key)}`, { headers: credentials() });
+    const response = await fetch(`proof?key=${toPercent(key)}`, { headers: credentials() });
     if (!response.ok) return (await response.json()).detail;
     const url = URL.createObjectURL(await response.blob());
     h("a", { href: url, download: "proof.json" }).click();
@@ -125,28 +133,28 @@ function keyForm({ save, remove, proof, reload }) {
   /** @param {Event} event */
   const submit = (event) => {
     event.preventDefault();
-    save(toBase64(bytesOf(value.value)));
+    save(toBase64(encodeText(value.value)));
   };
   const actions = h("div", { class: "actions" }, saving, ...others);
   return {
     element: h("form", { submit }, title, state, value, actions, statusLine),
     /** @param {string} text */
-    say: (text) => setText(statusLine, text),
+    showStatus: (text) => setText(statusLine, text),
     focus: () => title.focus(),
     /**
      * @param {Uint8Array} key
-     * @param {KeyValue | null} held
+     * @param {KeyValue | null} stored
      */
-    present(key, held) {
-      const bytes = fromBase64(held?.value);
-      setText(title, shownAs(key));
-      setText(state, describe(held, bytes));
-      value.value = shownAs(bytes);
+    present(key, stored) {
+      const bytes = fromBase64(stored?.value);
+      setText(title, formatBytes(key));
+      setText(state, describe(stored, bytes));
+      value.value = formatBytes(bytes);
       // The field turns every line end into a line feed, and would save that.
-      const isEditable = textOf(bytes) !== null && !bytes.includes(carriageReturn);
+      const isEditable = decodeText(bytes) !== null && !bytes.includes(carriageReturn);
       value.readOnly = !isEditable;
       saving.disabled = !isEditable;
-      removing.disabled = held === null;
+      removing.disabled = stored === null;
     },
   };
 }
@@ -154,16 +162,16 @@ function keyForm({ save, remove, proof, reload }) {
 const carriageReturn = 13;
 
 /**
- * @param {KeyValue | null} held
+ * @param {KeyValue | null} stored
  * @param {Uint8Array} bytes
  */
-function describe(held, bytes) {
-  if (held === null) return "It holds nothing yet.";
-  const { mod_revision: revision, version, lease } = held;
+function describe(stored, bytes) {
+  if (stored === null) return "It holds nothing yet.";
+  const { mod_revision: revision, version, lease } = stored;
   const times = version === "1" ? "once" : `${count(Number(version))} times`;
   const parts = [`Revision ${count(Number(revision))}, written ${times}`];
   if (lease !== undefined) parts.push("ends with its lease");
-  if (textOf(bytes) === null) parts.push("no text, so it is shown as hex");
+  if (decodeText(bytes) === null) parts.push("no text, so it is shown as hex");
   else if (bytes.includes(carriageReturn))
     parts.push("read-only here, as editing would change its line ends");
   return `${parts.join("; ")}.`;

@@ -17,7 +17,7 @@ const columns = {
   Deployments: ({ lost, runs }) => (lost ? "–" : runs || "nothing"),
   "Free capacity": ({ lost, sealed, capacity, used }) => {
     if (sealed) return "visible only to members";
-    return lost || capacity === null ? "–" : leftOf(capacity, used);
+    return lost || capacity === null ? "–" : describeFreeCapacity(capacity, used);
   },
   State: ({ lost, reason }) => {
     if (lost) return { text: "unreachable", tone: "bad" };
@@ -29,7 +29,7 @@ const columns = {
  * @param {Resources} capacity
  * @param {Resources} used
  */
-function leftOf(capacity, used) {
+function describeFreeCapacity(capacity, used) {
   const cpu = Math.max(0, capacity.cpu - used.cpu);
   const memoryMb = Math.max(0, capacity.memoryMb - used.memoryMb);
   const hundredths = Math.round(100 * cpu) / 100;
@@ -37,7 +37,7 @@ function leftOf(capacity, used) {
 }
 
 export function machineList() {
-  const table = liveTable({ title: "Machines", columns, keyOf: ({ member }) => member });
+  const table = liveTable({ title: "Machines", columns, getKey: ({ member }) => member });
   const title = h("h2", { id: "machines" }, "Machines");
   return {
     element: h("section", { "aria-labelledby": "machines" }, title, table.element),

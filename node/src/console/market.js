@@ -3,12 +3,13 @@
  *
  * A stream signals changes; the page then fetches its data again, at most once a second.
  */
+
+import { read } from "./api.js";
 import { h, tile } from "./dom.js";
-import { amounts, count, counted, duration } from "./format.js";
+import { amounts, count, duration, pluralize } from "./format.js";
 import { jobList, jobView } from "./jobs.js";
-import { livePage } from "./page.js";
+import { livePage } from "./livePage.js";
 import { placement } from "./placement.js";
-import { read } from "./read.js";
 import { scheduleList } from "./schedules.js";
 import { settlement } from "./settlement.js";
 import { workerList, workerView } from "./workers.js";
@@ -18,7 +19,7 @@ import { workerList, workerView } from "./workers.js";
 
 /** @returns {View} */
 export function market() {
-  const empty = howToBegin();
+  const empty = emptyHint();
   const top = figures();
   const opened = [jobView(), workerView()];
   const jobs = jobList({ onChoice: () => page.open() });
@@ -26,7 +27,7 @@ export function market() {
   const workers = workerList(() => isSimulated);
   const parts = [top, ...opened, jobs, placement(), scheduleList(), workers, settlement()];
 
-  async function ask() {
+  async function refresh() {
     /** @type {JobStats} */
     const overview = await read("jobs/stats/overview");
     empty.hidden = overview.jobs > 0;
@@ -36,9 +37,9 @@ export function market() {
   const page = livePage({
     title: "Jobs",
     parts: [empty, ...parts.map((part) => part.element)],
-    ask,
+    refresh,
     // Workers come, go and make progress without a job's event, so the page polls anyway.
-    hasChanged: changesOfJobs(),
+    hasChanged: watchJobs(),
   });
   return {
     ...page,
@@ -55,15 +56,15 @@ export function market() {
 }
 
 /** @returns {(isVisible: boolean) => boolean} tells whether anything has happened to a job since it was asked last; unseen, the page listens to nothing */
-function changesOfJobs() {
+function watchJobs() {
   /** @type {EventSource | null} */
   let source = null;
   let changed = false;
   const note = () => {
     changed = true;
   };
-  return (isSeen) => {
-    if (!isSeen) {
+  return (isVisible) => {
+    if (!isVisible) {
       source?.close();
       source = null;
     } else if (source === null || source.readyState === EventSource.CLOSED) {
@@ -76,7 +77,7 @@ function changesOfJobs() {
   };
 }
 
-function howToBegin() {
+function emptyHint() {
   const command = h("code", {}, "npm run demo -- work");
   const rest = " makes one, has a worker do it, and shows how it is paid by proof.";
   return h("p", { hidden: "" }, "Nobody has asked for a job here yet. ", command, rest);
@@ -89,7 +90,7 @@ function howToBegin() {
  * @param {JobStats["capacity"]} capacity
  * @returns {[string, string]}
  */
-export function promptness(promises, { usedShare }) {
+export function onTimeSummary(promises, { usedShare }) {
   /** @param {"kept" | "broken"} what */
   const total = (what) => Object.values(promises).reduce((sum, counts) => sum + counts[what], 0);
   const [kept, broken] = [total("kept"), total("broken")];
@@ -114,17 +115,19 @@ function figures() {
       const { confirmed: done, cancelled, failed, expired, ...others } = byStatus;
       const ended = done + cancelled + failed + expired;
       const { length: open, postponed } = queue;
-      const states = Object.entries({ ...others, open, postponed }).filter(([, many]) => many > 0);
-      const listed = states.map(([state, many]) => `${count(many)} ${state}`).join(", ");
+      const states = Object.entries({ ...others, open, postponed }).filter(
+        ([, total]) => total > 0,
+      );
+      const listed = states.map(([state, total]) => `${count(total)} ${state}`).join(", ");
       const since = queue.oldestMs === null ? "" : `; the oldest waits ${duration(queue.oldestMs)}`;
       underWay.show(count(jobs - ended), (listed || "no job is waiting or running") + since);
-      begun.show(...promptness(promises, capacity));
+      begun.show(...onTimeSummary(promises, capacity));
       const after = tookMs === null ? "" : `, after ${duration(tookMs)} on average`;
-      const ofEnded = `of ${counted(ended, "job")} that ended${after}`;
+      const ofEnded = `of ${pluralize(ended, "job")} that ended${after}`;
       if (share === null) confirmed.show("–", "no job has ended yet");
       else confirmed.show(percent(share), ofEnded);
-      const [held, paid, back] = [money.escrowed, money.paid, money.refunded].map(amounts);
-      escrowed.show(held, `${paid} earned, ${back} refunded`);
+      const [stored, paid, back] = [money.escrowed, money.paid, money.refunded].map(amounts);
+      escrowed.show(stored, `${paid} earned, ${back} refunded`);
     },
   };
 }

@@ -1,8 +1,8 @@
 /** The table of members: each one's role, its own report, its entry on the contract, and its attestation. */
-import { attestationOf } from "./attestation.js";
-import { h, keepList, setAttribute, setText, shortHash } from "./dom.js";
-import { entriesBehind, isHeard, isInTouch } from "./facts.js";
-import { ago, count, linkOf, placeOf } from "./format.js";
+import { summarizeAttestation } from "./attestation.js";
+import { entriesBehind, isHealthy, isReachable } from "./clusterState.js";
+import { h, setAttribute, setText, shortHash, syncList } from "./dom.js";
+import { ago, count, hostOf, webUrl } from "./format.js";
 import { memberName } from "./names.js";
 
 /** @import { Measurements, Member, Report, Reports } from "../../browser/responses.ts" */
@@ -32,7 +32,7 @@ const columns = [
 export function membersTable(reports) {
   const body = h("tbody", { role: "rowgroup" });
   /** @type {(rows: readonly MemberRow[]) => void} */
-  const show = keepList(body, ({ wallet }) => wallet, memberRow);
+  const show = syncList(body, ({ wallet }) => wallet, memberRow);
   const heads = columns.map((name) => h("th", { scope: "col", role: "columnheader" }, name));
   const table = h(
     "table",
@@ -49,7 +49,7 @@ export function membersTable(reports) {
           member,
           contract,
           own: reports.get(member.wallet),
-          verdict: attestationOf(member.wallet, report, reports),
+          verdict: summarizeAttestation(member.wallet, report, reports),
           wallet: member.wallet,
         })),
       );
@@ -80,14 +80,14 @@ function memberRow({ member: { wallet } }) {
       setText(name, member.name);
       setText(token, `#${member.tokenId}`);
       setText(slot, member.role === "pending" ? "" : `Slot ${member.slot} on the contract`);
-      setAttribute(link, "href", linkOf(member.endpoint));
-      setText(link, placeOf(member.endpoint));
-      const [text, tone] = roleOf(member);
+      setAttribute(link, "href", webUrl(member.endpoint));
+      setText(link, hostOf(member.endpoint));
+      const [text, tone] = roleBadge(member);
       setText(badge, text);
       setAttribute(badge, "data-tone", tone);
-      setText(contract, standing(member, listed));
+      setText(contract, contractStatus(member, listed));
       setText(own, ownView(report));
-      setText(lastHeardCell, heardOf(member));
+      setText(lastHeardCell, describeLastHeard(member));
       setText(lag, member.lagEntries === null ? "–" : count(entriesBehind(member)));
       proof(verdict);
     },
@@ -98,18 +98,18 @@ function memberRow({ member: { wallet } }) {
  * @param {Member} member
  * @returns {[string, string]}
  */
-function roleOf(member) {
+function roleBadge(member) {
   const { role } = member;
-  if (role !== null && isInTouch(member)) return [role, role === "leader" ? "lead" : "good"];
+  if (role !== null && isHealthy(member)) return [role, role === "leader" ? "lead" : "good"];
   if (role === "pending") return ["waiting", "warn"];
-  return isHeard(member) && role !== null ? [role, "warn"] : ["unreachable", "bad"];
+  return isReachable(member) && role !== null ? [role, "warn"] : ["unreachable", "bad"];
 }
 
 /**
  * @param {Member} member
  * @param {Report["contract"]} state
  */
-function standing({ slot, role }, state) {
+function contractStatus({ slot, role }, state) {
   if (role === "pending") return "waits to be admitted";
   if (state?.revoked.includes(slot)) return "revoked";
   if (state?.departing.includes(slot)) return "leaving";
@@ -125,7 +125,7 @@ function ownView(own) {
 }
 
 /** @param {Member} member */
-function heardOf({ attestation, lastHeardMs }) {
+function describeLastHeard({ attestation, lastHeardMs }) {
   if (attestation === "self") return "this node";
   return lastHeardMs === null ? "never" : ago(lastHeardMs);
 }

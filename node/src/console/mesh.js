@@ -1,11 +1,12 @@
 /** Draws the members' connections and latencies as a ring and as a table. */
-import { h, keepList, panel, setAttribute, setText } from "./dom.js";
-import { channelsBy } from "./facts.js";
+
+import { linkFinder } from "./clusterState.js";
+import { h, panel, setAttribute, setText, syncList } from "./dom.js";
 import { ago, latency } from "./format.js";
 
 /** @import { Link, Member } from "../../browser/responses.ts" */
 /** @import { Component, Panel } from "./dom.js" */
-/** @import { FindLink } from "./facts.js" */
+/** @import { FindLink } from "./clusterState.js" */
 
 /**
  * @typedef {{ member: Member, key: string, x: number, y: number }} Vertex
@@ -27,7 +28,7 @@ export function mesh() {
       const members = report.members ?? [];
       element.hidden = members.length < 2;
       if (element.hidden) return;
-      for (const part of parts) part.show(members, channelsBy(report, reports));
+      for (const part of parts) part.show(members, linkFinder(report, reports));
     },
   };
 }
@@ -40,13 +41,13 @@ const labelledMax = 5;
 function ring() {
   const [lines, labels, seats] = [h("g"), h("g"), h("g")];
   /** @param {{ key: string }} item */
-  const keyOf = ({ key }) => key;
+  const getKey = ({ key }) => key;
   /** @type {(items: readonly (Edge & { scale: number })[]) => void} */
-  const showLines = keepList(lines, keyOf, line);
+  const showLines = syncList(lines, getKey, line);
   /** @type {(items: readonly Edge[]) => void} */
-  const showLabels = keepList(labels, keyOf, label);
+  const showLabels = syncList(labels, getKey, label);
   /** @type {(items: readonly Vertex[]) => void} */
-  const showSeats = keepList(seats, keyOf, seat);
+  const showSeats = syncList(seats, getKey, vertex);
   const element = h("svg", { class: "ring", "aria-hidden": "true" }, lines, labels, seats);
   return {
     element,
@@ -81,10 +82,10 @@ function ring() {
  * @param {FindLink} channel
  */
 function between({ member: a }, { member: b }, channel) {
-  const words = [channel(a, b), channel(b, a)].filter((word) => word !== undefined);
-  if (words.length === 0) return { state: "unknown", ms: null };
-  if (words.some(({ connected }) => !connected)) return { state: "cut", ms: null };
-  const measured = words.flatMap(({ roundTripMs }) => roundTripMs ?? []);
+  const links = [channel(a, b), channel(b, a)].filter((link) => link !== undefined);
+  if (links.length === 0) return { state: "unknown", ms: null };
+  if (links.some(({ connected }) => !connected)) return { state: "cut", ms: null };
+  const measured = links.flatMap(({ roundTripMs }) => roundTripMs ?? []);
   return { state: "up", ms: measured.length === 0 ? null : Math.max(...measured) };
 }
 
@@ -122,7 +123,7 @@ function label() {
 const nameLengthMax = 10;
 
 /** @returns {Component<Vertex, Element>} */
-function seat() {
+function vertex() {
   const circle = h("circle", { r: 7 });
   const text = h("text");
   return {
@@ -148,16 +149,16 @@ function matrix() {
    * @param {unknown} _
    * @param {number} at
    */
-  const byPlace = (_, at) => at;
+  const byIndex = (_, at) => at;
   /** @type {(names: readonly string[]) => void} */
-  const showHeads = keepList(heads, byPlace, () => {
+  const showHeads = syncList(heads, byIndex, () => {
     const element = h("th", { scope: "col" });
     return { element, update: (/** @type {string} */ name) => setText(element, name) };
   });
   /** @type {(rows: readonly (readonly MatrixCell[])[]) => void} */
-  const showRows = keepList(body, byPlace, () => {
+  const showRows = syncList(body, byIndex, () => {
     const element = h("tr");
-    return { element, update: keepList(element, byPlace, cell) };
+    return { element, update: syncList(element, byIndex, cell) };
   });
   const title = "Round trips between the members";
   const table = h("table", { "aria-label": title }, h("thead", {}, heads), body);
@@ -169,7 +170,7 @@ function matrix() {
       showRows(
         members.map((from) => [
           { name: from.name },
-          ...members.map((to) => (from === to ? { text: "–" } : wordsFor(channel(from, to)))),
+          ...members.map((to) => (from === to ? { text: "–" } : describeLink(channel(from, to)))),
         ]),
       );
     },
@@ -180,7 +181,7 @@ function matrix() {
  * @param {Link | undefined} channel
  * @returns {MatrixCell}
  */
-function wordsFor(channel) {
+function describeLink(channel) {
   if (channel === undefined) return { text: "no response" };
   const { connected, roundTripMs, lastHeardMs } = channel;
   if (connected) return { text: roundTripMs === null ? "…" : latency(roundTripMs) };

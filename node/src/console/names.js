@@ -4,7 +4,7 @@
  * Names are remembered by wallet: deployments know members only by wallet, a member may have left, and members of
  * earlier releases report no names.
  */
-import { shortOf } from "./format.js";
+import { abbreviate } from "./format.js";
 
 /** @import { Report } from "../../browser/responses.ts" */
 
@@ -35,7 +35,7 @@ export function withNames(report) {
  * @param {string} wallet
  */
 export function memberName(wallet) {
-  return namesByWallet.get(wallet) ?? shortOf(wallet);
+  return namesByWallet.get(wallet) ?? abbreviate(wallet);
 }
 
 /**

@@ -1,9 +1,16 @@
 /** The first view: is there a leader, how much more may fail, and what each member says and proves. */
 
 import { chainPanel } from "./chain.js";
-import { h, keepList, pairs, panel, setAttribute, setText, shortHash, tile } from "./dom.js";
-import { changesOfLeader, concerns, isInTouch, seated, slowest, spare } from "./facts.js";
-import { count, counted, duration, placeOf, timeOf } from "./format.js";
+import {
+  admittedMembers,
+  failureTolerance,
+  isHealthy,
+  leaderChanges,
+  slowestMember,
+  warnings,
+} from "./clusterState.js";
+import { h, pairs, panel, setAttribute, setText, shortHash, syncList, tile } from "./dom.js";
+import { count, duration, formatTime, hostOf, pluralize } from "./format.js";
 import { headline } from "./headline.js";
 import { membersTable } from "./members.js";
 import { mesh } from "./mesh.js";
@@ -32,18 +39,22 @@ export function overview(reports) {
     update(report) {
       for (const part of [...parts, ...lower]) part.update(report, reports);
     },
-    silent: () =>
-      top.tell({ tone: "bad", text: "No member answers", more: "showing the last known state" }),
+    showUnreachable: () =>
+      top.showHeadline({
+        tone: "bad",
+        text: "No member answers",
+        more: "showing the last known state",
+      }),
   };
 }
 
-/** @returns {Panel & { tell(headline: Headline): void }} */
+/** @returns {Panel & { showHeadline(headline: Headline): void }} */
 function summary() {
   const title = h("span", {});
   const more = h("span", { class: "more" });
   const list = h("ul", { class: "concerns" });
   /** @type {(warnings: readonly string[]) => void} */
-  const show = keepList(
+  const show = syncList(
     list,
     (_, at) => at,
     () => {
@@ -54,7 +65,7 @@ function summary() {
   const heading = h("h1", {}, title, " ", more);
 
   /** @param {Headline} headline */
-  function tell({ tone, text, more: rest }) {
+  function showHeadline({ tone, text, more: rest }) {
     setAttribute(heading, "class", tone);
     setText(title, text);
     setText(more, rest);
@@ -62,10 +73,10 @@ function summary() {
 
   return {
     element: h("div", { class: "summary" }, heading, list),
-    tell,
+    showHeadline,
     update(report, reports) {
-      tell(headline(report, reports));
-      show(concerns(report, reports));
+      showHeadline(headline(report, reports));
+      show(warnings(report, reports));
     },
   };
 }
@@ -74,14 +85,14 @@ function summary() {
 function tiles() {
   const seats = h("dd", { class: "seats", "aria-hidden": "true" });
   /** @type {(members: readonly Member[]) => void} */
-  const showSeats = keepList(
+  const showSeats = syncList(
     seats,
     ({ wallet }) => wallet,
     () => {
       const element = h("i");
       return {
         element,
-        update: (member) => setAttribute(element, "class", isInTouch(member) ? "on" : null),
+        update: (member) => setAttribute(element, "class", isHealthy(member) ? "on" : null),
       };
     },
   );
@@ -93,13 +104,13 @@ function tiles() {
   return {
     element: h("dl", { class: "tiles" }, ...[ofMembers, ofWrites, ofLag].map((one) => one.element)),
     update(report) {
-      const members = seated(report);
+      const members = admittedMembers(report);
       showSeats(members);
       ofMembers.show(...membersUp(report));
       const { writesPerSecond: rate, status, timeMs } = report;
-      ofWrites.show(rate === null ? "–" : count(rate), committedIn(status));
-      const last = slowest(report);
-      ofLag.show(...lagOf(last, status));
+      ofWrites.show(rate === null ? "–" : count(rate), describeCommitted(status));
+      const last = slowestMember(report);
+      ofLag.show(...describeLag(last, status));
       // A change of leader is reported at once, between two regular reports.
       if (timeMs - lastMs < 700) return;
       lastMs = timeMs;
@@ -110,20 +121,20 @@ function tiles() {
 }
 
 /** @param {Status} status */
-const committedIn = ({ commitIndex }) =>
+const describeCommitted = ({ commitIndex }) =>
   commitIndex === null
     ? "not known yet"
-    : `${counted(commitIndex, "log entry", "log entries")} committed`;
+    : `${pluralize(commitIndex, "log entry", "log entries")} committed`;
 
 /**
  * @param {Member | null} last
  * @param {Status} status
  * @returns {[string, string]}
  */
-function lagOf(last, { commitIndex }) {
+function describeLag(last, { commitIndex }) {
   if (commitIndex === null) return ["–", "not known yet"];
   if (last === null) return ["None", "no member is known to be behind"];
-  return [counted(last.lagEntries ?? 0, "entry", "entries"), `${last.name} is furthest behind`];
+  return [pluralize(last.lagEntries ?? 0, "entry", "entries"), `${last.name} is furthest behind`];
 }
 
 /**
@@ -131,19 +142,19 @@ function lagOf(last, { commitIndex }) {
  * @returns {[string, string]}
  */
 function membersUp(report) {
-  const left = spare(report);
+  const left = failureTolerance(report);
   const { members, quorum } = report.status;
   if (left === null || quorum === null) return ["–", "the contract has not been read yet"];
   const up = `${quorum + left} of ${members}`;
-  if (left < 0) return [up, `writes need ${quorum}: ${counted(-left, "member")} missing`];
+  if (left < 0) return [up, `writes need ${quorum}: ${pluralize(-left, "member")} missing`];
   return [up, `writes need ${quorum}: ${left === 0 ? "no member" : left} to spare`];
 }
 
 /** @returns {Panel} */
 function changes() {
   const list = h("ol", { class: "changes" });
-  /** @type {(changes: ReturnType<typeof changesOfLeader>) => void} */
-  const show = keepList(
+  /** @type {(changes: ReturnType<typeof leaderChanges>) => void} */
+  const show = syncList(
     list,
     ({ mandate, leaderName, how, transaction }) => `${mandate} ${leaderName} ${how} ${transaction}`,
     ({ leaderName, how, timeMs, block, mandate, transaction }) => ({
@@ -152,7 +163,11 @@ function changes() {
         {},
         timeMs === null
           ? h("span", { class: "when" }, `block ${block}`)
-          : h("time", { class: "when", datetime: new Date(timeMs).toISOString() }, timeOf(timeMs)),
+          : h(
+              "time",
+              { class: "when", datetime: new Date(timeMs).toISOString() },
+              formatTime(timeMs),
+            ),
         h("span", {}, h("strong", {}, leaderName), ` ${how}`),
         h("div", { class: "mandate" }, recordOnChain({ block, mandate, transaction })),
       ),
@@ -163,7 +178,7 @@ function changes() {
   return {
     element: panel("Changes of leader", list, none),
     update(report) {
-      const all = changesOfLeader(report).slice(0, 6);
+      const all = leaderChanges(report).slice(0, 6);
       show(all);
       none.hidden = all.length > 0;
     },
@@ -197,7 +212,7 @@ function nodePanel() {
         resource === undefined ? "–" : `${count(resource.underWay)} of ${count(resource.allowed)}`;
       rows.show([
         status.node.name ?? "not known yet",
-        placeOf(status.node.endpoint) || "not known yet",
+        hostOf(status.node.endpoint) || "not known yet",
         duration(status.uptimeMs),
         status.node.version,
         loopDelayMs === null ? "–" : `${loopDelayMs.toFixed(1)} ms (p99)`,

@@ -1,8 +1,8 @@
 /** The strategy by which jobs are placed, which an operator chooses here. Each job's history says why it went where. */
 
+import { change, read } from "./api.js";
 import { h, panel, setAttribute, setText } from "./dom.js";
 import { errorMessage } from "./format.js";
-import { change, read } from "./read.js";
 
 /** @import { Placement } from "../../browser/responses.ts" */
 

@@ -1,9 +1,10 @@
 /** One proposal, and the way to vote on it. */
+
+import { change } from "./api.js";
+import { describeCall } from "./describeCall.js";
 import { h, pairs, setAttribute, setText } from "./dom.js";
 import { duration, errorMessage, units } from "./format.js";
-import { sentenceOf } from "./proposed.js";
-import { change } from "./read.js";
-import { hasWallet, refusalOf, sendByWallet } from "./wallet.js";
+import { findRevertReason, hasWallet, sendByWallet } from "./wallet.js";
 
 /** @import { Prepared, Proposal } from "../../browser/responses.ts" */
 /** @import { Component } from "./dom.js" */
@@ -32,22 +33,22 @@ const isDue = ({ phase, readyAt }, now) => phase === "queued" && now >= (readyAt
 /**
  * The steps that a wallet can take on a proposal, and when.
  *
- * @type {readonly (Step & { text: string, isTime(proposal: Proposal, now: number): boolean })[]}
+ * @type {readonly (Step & { text: string, isAvailable(proposal: Proposal, now: number): boolean })[]}
  */
 const steps = [
-  { text: "Vote for", call: "vote", fields: { side: "for" }, isTime: isOpen },
-  { text: "Vote against", call: "vote", fields: { side: "against" }, isTime: isOpen },
-  { text: "Abstain", call: "vote", fields: { side: "abstain" }, isTime: isOpen },
-  { text: "Queue it", call: "queue", isTime: ({ phase }) => phase === "succeeded" },
-  { text: "Execute", call: "execute", isTime: isDue },
+  { text: "Vote for", call: "vote", fields: { side: "for" }, isAvailable: isOpen },
+  { text: "Vote against", call: "vote", fields: { side: "against" }, isAvailable: isOpen },
+  { text: "Abstain", call: "vote", fields: { side: "abstain" }, isAvailable: isOpen },
+  { text: "Queue it", call: "queue", isAvailable: ({ phase }) => phase === "succeeded" },
+  { text: "Execute", call: "execute", isAvailable: isDue },
 ];
 /**
  * The governor answers to a vote how much it weighs.
  *
- * @param {string} answer
+ * @param {string} result
  */
-const weightless = (answer) =>
-  /^0x0+$/.test(answer)
+const checkVoteWeight = (result) =>
+  /^0x0+$/.test(result)
     ? "Your account had no votes when the vote began: it would count nothing. Nothing was sent."
     : null;
 /**
@@ -67,7 +68,7 @@ export function proposalView({ id, description, descriptionHash, isCut, proposer
   const name = `proposal-${id}`;
   const title = h("h2", { id: name }, description.split("\n")[0] || "Without a description", " ");
   title.append(phase);
-  const does = h("ul", { class: "does" }, ...calls.map((call) => h("li", {}, sentenceOf(call))));
+  const does = h("ul", { class: "does" }, ...calls.map((call) => h("li", {}, describeCall(call))));
   const more = "The members know only a part of this proposal: it may do more than is said here.";
   const warning = descriptionHash === null ? h("p", { class: "problem" }, more) : null;
   const all = h("a", { href: `api/v1/governance/proposals/${id}` }, "all of it");
@@ -76,8 +77,8 @@ export function proposalView({ id, description, descriptionHash, isCut, proposer
     : null;
   const when = h("p");
   const votes = pairs(["For", "Against", "Abstain", "Quorum"]);
-  const ways = waysToAct(id);
-  const trial = trialOf(id);
+  const ways = proposalActions(id);
+  const trial = executionCheck(id);
   const about = h("p", { class: "quiet hash" }, `Proposed by ${proposer}, as ${id}`);
   const parts = [
     h("div", { class: "head" }, title),
@@ -96,7 +97,7 @@ export function proposalView({ id, description, descriptionHash, isCut, proposer
       setAttribute(phase, "data-tone", tones[proposal.phase]);
       const now = Date.now() / 1_000;
       if (isDue(proposal, now)) trial.begin();
-      setText(when, stateOf(proposal, now, trial.refusal()));
+      setText(when, describeState(proposal, now, trial.refusal()));
       const { for: yes, against: no, abstain } = proposal.votes;
       /** @param {string | null} amount */
       const tokens = (amount) => (amount === null ? "not known" : `${units(amount)} tokens`);
@@ -112,7 +113,7 @@ export function proposalView({ id, description, descriptionHash, isCut, proposer
  * @param {string | null} refusal why the contract would refuse to execute it; null if no reason is known
  *
  */
-function stateOf({ phase, startsAt, endsAt, readyAt, votes, quorum }, now, refusal) {
+function describeState({ phase, startsAt, endsAt, readyAt, votes, quorum }, now, refusal) {
   /** @param {number | null} then */
   const until = (then) => duration(1_000 * ((then ?? now) - now));
   if (phase === "pending") return `The vote begins in ${until(startsAt)}: stakes count as of then.`;
@@ -136,12 +137,12 @@ function stateOf({ phase, startsAt, endsAt, readyAt, votes, quorum }, now, refus
  *
  * @param {string} id
  */
-function trialOf(id) {
+function executionCheck(id) {
   let isBegun = false;
   /** @type {string | null} */
   let refusal = null;
   async function tryIt() {
-    refusal = await refusalOf(await toSign(id, { call: "execute" }));
+    refusal = await findRevertReason(await toSign(id, { call: "execute" }));
   }
   return {
     refusal: () => refusal,
@@ -155,7 +156,7 @@ function trialOf(id) {
 }
 
 /** @param {string} id */
-function waysToAct(id) {
+function proposalActions(id) {
   const statusLine = h("p", { role: "status" });
   const buttons = steps.map((step) =>
     h("button", { type: "button", click: () => act(step) }, step.text),
@@ -169,7 +170,10 @@ function waysToAct(id) {
   async function act(step) {
     try {
       setText(statusLine, "Waiting for your wallet…");
-      await sendByWallet(await toSign(id, step), step.call === "vote" ? weightless : undefined);
+      await sendByWallet(
+        await toSign(id, step),
+        step.call === "vote" ? checkVoteWeight : undefined,
+      );
       setText(statusLine, "Sent. It counts once the chain has it.");
     } catch (error) {
       setText(statusLine, errorMessage(error));
@@ -183,7 +187,8 @@ function waysToAct(id) {
      * @param {number} now
      */
     update(proposal, now) {
-      for (const [at, { isTime }] of steps.entries()) buttons[at].hidden = !isTime(proposal, now);
+      for (const [at, { isAvailable }] of steps.entries())
+        buttons[at].hidden = !isAvailable(proposal, now);
       element.hidden = buttons.every(({ hidden }) => hidden);
       const what = isOpen(proposal) ? `vote ${id} for` : `carry ${id}`;
       setText(command, `npx dstack-cluster governance ${what}`);

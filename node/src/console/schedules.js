@@ -1,7 +1,8 @@
 /** The schedules that post jobs again and again. */
+
+import { read } from "./api.js";
 import { panel } from "./dom.js";
-import { count, timeOf } from "./format.js";
-import { read } from "./read.js";
+import { count, formatTime } from "./format.js";
 import { liveTable } from "./table.js";
 
 /** @import { Schedule } from "../../browser/responses.ts" */
@@ -11,7 +12,7 @@ import { liveTable } from "./table.js";
 const columns = {
   Name: ({ name }) => name,
   Schedule: ({ when, timeZone }) => `${when} (${timeZone})`,
-  "Next run": ({ nextMs }) => (nextMs === null ? "–" : timeOf(nextMs)),
+  "Next run": ({ nextMs }) => (nextMs === null ? "–" : formatTime(nextMs)),
   "Last job": ({ lastJob }) =>
     lastJob === null ? "–" : { text: lastJob, href: `#jobs/${lastJob}` },
   Runs: ({ runs }) => count(runs),
@@ -19,7 +20,7 @@ const columns = {
 };
 
 export function scheduleList() {
-  const table = liveTable({ title: "Schedules", columns, keyOf: ({ name }) => name });
+  const table = liveTable({ title: "Schedules", columns, getKey: ({ name }) => name });
   const element = panel("Schedules", table.element);
   element.hidden = true;
   return {

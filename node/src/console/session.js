@@ -21,7 +21,7 @@ export const credentials = () => (user === null ? {} : { authorization: user.tok
 export const onSession = (listener) => listeners.add(listener);
 
 /** @param {typeof user} next */
-function become(next) {
+function setUser(next) {
   user = next;
   for (const listener of listeners) listener();
 }
@@ -30,7 +30,7 @@ function become(next) {
 export function sessionButton(button) {
   const dialog = signInDialog();
   document.body.append(dialog);
-  button.addEventListener("click", () => (user === null ? dialog.showModal() : become(null)));
+  button.addEventListener("click", () => (user === null ? dialog.showModal() : setUser(null)));
   onSession(() => setText(button, user === null ? "Sign in" : `Sign out ${user.name}`));
 }
 
@@ -60,13 +60,13 @@ function signInDialog() {
   async function signIn(event) {
     event.preventDefault();
     send.disabled = true;
-    const answer = await authenticate(name.value, password.value);
+    const result = await authenticate(name.value, password.value);
     send.disabled = false;
-    setText(problem, answer.problem ?? "");
-    if (answer.token === undefined) return;
+    setText(problem, result.problem ?? "");
+    if (result.token === undefined) return;
     password.value = "";
     dialog.close();
-    become({ name: name.value, token: answer.token });
+    setUser({ name: name.value, token: result.token });
   }
 
   return dialog;

@@ -1,19 +1,20 @@
 /** Jobs that are decided but not paid yet. Anyone may take the proof to the contract. */
+
+import { read } from "./api.js";
 import { h, setText } from "./dom.js";
-import { bytesOf } from "./etcd.js";
-import { amount, shortOf } from "./format.js";
+import { encodeText } from "./etcd.js";
+import { abbreviate, amount } from "./format.js";
 import { saveProof } from "./key.js";
-import { read } from "./read.js";
 import { liveTable } from "./table.js";
 
 /** @import { Job, JobStats } from "../../browser/responses.ts" */
 /** @import { Columns } from "./table.js" */
 
 /** @param {Job} job */
-function outcomeOf({ status, worker, isHalved }) {
-  if (status === "confirmed") return `pays ${shortOf(worker ?? "")}`;
+function describeOutcome({ status, worker, isHalved }) {
+  if (status === "confirmed") return `pays ${abbreviate(worker ?? "")}`;
   return isHalved
-    ? `pays half to ${shortOf(worker ?? "")}, half to its creator`
+    ? `pays half to ${abbreviate(worker ?? "")}, half to its creator`
     : "refunds its creator";
 }
 
@@ -24,11 +25,11 @@ export function settlement() {
     title: "To be settled",
     columns: /** @type {Columns<Job>} */ ({
       Job: ({ id }) => ({ text: id, href: `#jobs/${id}` }),
-      Outcome: outcomeOf,
+      Outcome: describeOutcome,
       Reward: ({ reward, token }) => amount(reward, token),
-      Proof: { cellOf: ({ id }) => `Download proof of ${id}`, act: download },
+      Proof: { renderCell: ({ id }) => `Download proof of ${id}`, act: download },
     }),
-    keyOf: ({ id }) => id,
+    getKey: ({ id }) => id,
   });
   const none = h("p", { class: "quiet" }, "The contract has settled all that is decided.");
   const title = h("h2", { id: "settlement" }, "Settlement");
@@ -40,7 +41,7 @@ export function settlement() {
     if (chain === null) return;
     setText(statusLine, "Waiting for members to sign…");
     const key = `dstack-cluster/jobs/settlements/${chain.book}/${chain.id}/${chain.funding}`;
-    setText(statusLine, await saveProof(bytesOf(key)));
+    setText(statusLine, await saveProof(encodeText(key)));
   }
 
   return {
@@ -48,12 +49,12 @@ export function settlement() {
     /** @param {JobStats} stats */
     async load({ jobs }) {
       element.hidden = jobs === 0;
-      /** @type {[Job[], Parameters<typeof addressIn>[0]]} */
+      /** @type {[Job[], Parameters<typeof describeContract>[0]]} */
       const [unsettled, followed] = await Promise.all([
         read("jobs?unsettled=true&consistency=local"),
         read("events/sources/jobbook").catch((error) => error),
       ]);
-      setText(book, addressIn(followed));
+      setText(book, describeContract(followed));
       table.show(unsettled);
       none.hidden = unsettled.length > 0;
     },
@@ -61,7 +62,7 @@ export function settlement() {
 }
 
 /** @param {{ address?: string, status?: number, message?: string }} source */
-function addressIn({ address, status, message }) {
+function describeContract({ address, status, message }) {
   if (address === undefined && status !== 404)
     return `Which contract pays is not shown: ${message}`;
   return address === undefined

@@ -1,16 +1,16 @@
 /** The store: keys by prefix and in pages, and beside them the one that is open. */
 import { h, setText } from "./dom.js";
 import {
-  ask,
-  bytesOf,
+  callEtcd,
+  encodeText,
+  formatBytes,
   fromBase64,
   fromPercent,
-  percentOf,
-  rangesOf,
-  shownAs,
+  keyRanges,
   toBase64,
+  toPercent,
 } from "./etcd.js";
-import { count, counted, errorMessage } from "./format.js";
+import { count, errorMessage, pluralize } from "./format.js";
 import { keyView } from "./key.js";
 import { onSession } from "./session.js";
 
@@ -37,12 +37,12 @@ export function store() {
 }
 
 function keyList() {
-  const search = field({ label: "Prefix", hint: "All keys", action: "Browse", submit: begin });
+  const search = field({ label: "Prefix", hint: "All keys", action: "Browse", submit: restart });
   const other = field({ label: "Key", hint: "New or existing", action: "Open", submit: openKey });
   const total = h("p", { class: "quiet", role: "status" });
   const body = h("tbody");
-  const back = h("button", { type: "button", click: () => turn(-1) }, "Back");
-  const next = h("button", { type: "button", click: () => turn(1) }, "Next");
+  const back = h("button", { type: "button", click: () => turnPage(-1) }, "Back");
+  const next = h("button", { type: "button", click: () => turnPage(1) }, "Next");
   /**
    * Where each page begins, up to the next one.
    *
@@ -52,32 +52,33 @@ function keyList() {
   let at = 0;
 
   async function load() {
-    const prefix = bytesOf(search.input.value);
+    const prefix = encodeText(search.input.value);
     starts[0] ??= prefix.length === 0 ? Uint8Array.of(0) : prefix;
-    const ranges = rangesOf(prefix, starts[at]);
-    const { kvs, inAll, problem } = await page(ranges);
+    const ranges = keyRanges(prefix, starts[at]);
+    const { kvs, totalKeys, problem } = await page(ranges);
     body.replaceChildren(...kvs.map(row));
     if (kvs.length > 0) starts[at + 1] = Uint8Array.of(...fromBase64(kvs[kvs.length - 1].key), 0);
     const others = ranges.length > 1 ? ", and the cluster's own below dstack-cluster/" : "";
-    const known = at === 0 ? counted(inAll, "key") + others : `${count(inAll)} from here on`;
+    const known =
+      at === 0 ? pluralize(totalKeys, "key") + others : `${count(totalKeys)} from here on`;
     setText(total, problem ?? known);
-    next.disabled = inAll <= kvs.length;
+    next.disabled = totalKeys <= kvs.length;
     back.disabled = at === 0;
   }
 
   /** @param {number} by */
-  function turn(by) {
+  function turnPage(by) {
     at += by;
     return load();
   }
 
-  function begin() {
+  function restart() {
     starts = [];
     at = 0;
     return load();
   }
 
-  onSession(begin);
+  onSession(restart);
   const heads = ["Key", "Value", "Revision"].map((text) => h("th", { scope: "col" }, text));
   const head = h("thead", {}, h("tr", {}, ...heads));
   const table = h("table", { class: "keys", "aria-label": "Keys" }, head, body);
@@ -88,7 +89,7 @@ function keyList() {
 
 /** @param {string} name */
 function openKey(name) {
-  if (name !== "") location.hash = `#store/${percentOf(bytesOf(name))}`;
+  if (name !== "") location.hash = `#store/${toPercent(encodeText(name))}`;
 }
 
 /** @param {{ label: string, hint: string, action: string, submit(value: string): void }} options */
@@ -107,24 +108,24 @@ function field({ label, hint, action, submit }) {
  * The first keys of these ranges, and how many there are in all.
  *
  * @param {readonly (readonly Uint8Array[])[]} ranges
- * @returns {Promise<{ kvs: KeyValue[], inAll: number, problem?: string }>}
+ * @returns {Promise<{ kvs: KeyValue[], totalKeys: number, problem?: string }>}
  */
 async function page(ranges) {
-  /** @type {{ kvs: KeyValue[], inAll: number }} */
-  const found = { kvs: [], inAll: 0 };
+  /** @type {{ kvs: KeyValue[], totalKeys: number }} */
+  const found = { kvs: [], totalKeys: 0 };
   try {
     for (const [from, to] of ranges) {
       const limit = pageSize - found.kvs.length;
       // To etcd, zero is no limit.
       const wanted = limit > 0 ? { limit } : { count_only: true };
       const range = { key: toBase64(from), range_end: toBase64(to), ...wanted };
-      const { kvs = [], count: inAll = "0" } = await valuesIn(range);
+      const { kvs = [], count: totalKeys = "0" } = await fetchRange(range);
       found.kvs.push(...kvs);
-      found.inAll += Number(inAll);
+      found.totalKeys += Number(totalKeys);
     }
     return found;
   } catch (error) {
-    return { kvs: [], inAll: 0, problem: errorMessage(error) };
+    return { kvs: [], totalKeys: 0, problem: errorMessage(error) };
   }
 }
 
@@ -133,15 +134,15 @@ async function page(ranges) {
  *
  * @param {object} range
  */
-const valuesIn = (range) =>
-  ask("kv/range", range).catch(() => ask("kv/range", { ...range, keys_only: true }));
+const fetchRange = (range) =>
+  callEtcd("kv/range", range).catch(() => callEtcd("kv/range", { ...range, keys_only: true }));
 
 /** @param {KeyValue} keyValue */
 function row({ key, value, mod_revision: revision }) {
   const bytes = fromBase64(key);
-  const text = shownAs(fromBase64(value));
+  const text = formatBytes(fromBase64(value));
   const preview = text.length > previewMax ? `${text.slice(0, previewMax)}…` : text;
-  const link = h("a", { href: `#store/${percentOf(bytes)}` }, shownAs(bytes));
+  const link = h("a", { href: `#store/${toPercent(bytes)}` }, formatBytes(bytes));
   const cells = [preview, count(Number(revision))].map((shown) => h("td", {}, shown));
   return h("tr", {}, h("th", { scope: "row" }, link), ...cells);
 }

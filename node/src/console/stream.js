@@ -1,26 +1,26 @@
 /**
  * The one stream that the page lives on: from the node that served it, or from another member while that one is away.
  *
- * A member that has said nothing for `silentMs` counts as gone. The node that served the page is preferred: it alone
+ * A member that has said nothing for `silenceMsMax` counts as gone. The node that served the page is preferred: it alone
  * takes the page's writes.
  */
 
 /** @import { Report } from "../../browser/responses.ts" */
 
-const silentMs = 3_000;
+const silenceMsMax = 3_000;
 /** A timer that comes later than that was held up by this page: what was said meanwhile is still to be read. */
-const heldUpMs = 200;
-const roundMs = 500;
-const homeEveryMs = 3_000;
+const timerDelayMsMax = 200;
+const retryMs = 500;
+const homeRetryMs = 3_000;
 
 /**
  * `onReport`: called with each document, and the origin that it came from.
- * `onSilence`: called once no member answers.
+ * `onUnreachable`: called once no member answers.
  *
- * @param {{ onReport(report: Report, origin: string): void, onSilence(): void }} listeners
+ * @param {{ onReport(report: Report, origin: string): void, onUnreachable(): void }} listeners
  *
  */
-export function follow({ onReport, onSilence }) {
+export function follow({ onReport, onUnreachable }) {
   const home = location.origin;
   let origins = [home];
   let at = 0;
@@ -30,21 +30,21 @@ export function follow({ onReport, onSilence }) {
   function next() {
     at = (at + 1) % origins.length;
     if (at === 0) {
-      onSilence();
-      setTimeout(connect, roundMs);
+      onUnreachable();
+      setTimeout(connect, retryMs);
     } else connect();
   }
 
   function connect() {
     const origin = origins[at];
-    current = open(origin, { onDocument: (report) => hear(origin, report), lost: next });
+    current = open(origin, { onDocument: (report) => handleReport(origin, report), lost: next });
   }
 
   /**
    * @param {string} origin
    * @param {Report} report
    */
-  function hear(origin, report) {
+  function handleReport(origin, report) {
     const endpoints = (report.members ?? []).flatMap(
       ({ endpoint }) => URL.parse(endpoint)?.origin ?? [],
     );
@@ -69,7 +69,7 @@ export function follow({ onReport, onSilence }) {
       },
       lost: () => undefined,
     });
-  }, homeEveryMs);
+  }, homeRetryMs);
   connect();
 }
 
@@ -86,8 +86,11 @@ function open(origin, { onDocument, lost }) {
 
   function wait() {
     clearTimeout(timer);
-    const dueMs = performance.now() + silentMs;
-    timer = setTimeout(() => (performance.now() > dueMs + heldUpMs ? wait() : end()), silentMs);
+    const dueMs = performance.now() + silenceMsMax;
+    timer = setTimeout(
+      () => (performance.now() > dueMs + timerDelayMsMax ? wait() : end()),
+      silenceMsMax,
+    );
   }
 
   function end() {

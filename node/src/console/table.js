@@ -1,5 +1,5 @@
 /** Tables whose rows stay while their contents change, so that a user does not lose the place or the focus. */
-import { h, keepList, setAttribute, setText } from "./dom.js";
+import { h, setAttribute, setText, syncList } from "./dom.js";
 
 /** @import { Component } from "./dom.js" */
 
@@ -15,7 +15,7 @@ import { h, keepList, setAttribute, setText } from "./dom.js";
 
 /**
  * @template Item
- * @typedef {{ cellOf: RenderCell<Item>, act(item: Item): unknown }} ButtonColumn
+ * @typedef {{ renderCell: RenderCell<Item>, act(item: Item): unknown }} ButtonColumn
  */
 
 /**
@@ -27,15 +27,15 @@ import { h, keepList, setAttribute, setText } from "./dom.js";
 
 /**
  * @template Item
- * @param {{ title: string, columns: Columns<Item>, keyOf: (item: NoInfer<Item>, index: number) => unknown }} options
+ * @param {{ title: string, columns: Columns<Item>, getKey: (item: NoInfer<Item>, index: number) => unknown }} options
  */
-export function liveTable({ title, columns, keyOf }) {
+export function liveTable({ title, columns, getKey }) {
   const names = Object.keys(columns);
   // ARIA roles are set explicitly: in a narrow window rows become cards, and some browsers then forget them.
   const heads = names.map((name) => h("th", { scope: "col", role: "columnheader" }, name));
   const body = h("tbody", { role: "rowgroup" });
   /** @type {(items: readonly Item[]) => void} */
-  const show = keepList(body, keyOf, () => {
+  const show = syncList(body, getKey, () => {
     const cells = Object.entries(columns).map(([name, column], at) =>
       "links" in column ? linksCell(name, column.links) : cell(name, column, at === 0),
     );
@@ -70,8 +70,8 @@ export function liveTable({ title, columns, keyOf }) {
  * @returns {Component<Item>}
  */
 function cell(name, column, isFirst) {
-  const { cellOf, act } =
-    typeof column === "function" ? { cellOf: column, act: undefined } : column;
+  const { renderCell, act } =
+    typeof column === "function" ? { renderCell: column, act: undefined } : column;
   /** @type {Item} */
   let shownRow;
   const content =
@@ -85,7 +85,7 @@ function cell(name, column, isFirst) {
     element,
     update(item) {
       shownRow = item;
-      const shown = cellOf(item);
+      const shown = renderCell(item);
       /** @type {Cell} */
       const { text, href, tone, share } = typeof shown === "string" ? { text: shown } : shown;
       setText(content, text);
@@ -102,13 +102,13 @@ function cell(name, column, isFirst) {
 /**
  * @template Item
  * @param {string} name
- * @param {(item: Item) => readonly Anchor[]} linksOf
+ * @param {(item: Item) => readonly Anchor[]} getLinks
  * @returns {Component<Item>}
  */
-function linksCell(name, linksOf) {
+function linksCell(name, getLinks) {
   const element = h("td", { role: "cell", "data-name": name });
   /** @type {(links: readonly Anchor[]) => void} */
-  const show = keepList(
+  const show = syncList(
     element,
     ({ href }) => href,
     ({ text, href }) => ({ element: h("a", { href }, text), update: () => undefined }),
@@ -116,7 +116,7 @@ function linksCell(name, linksOf) {
   return {
     element,
     update(item) {
-      const links = linksOf(item);
+      const links = getLinks(item);
       show(links);
       setAttribute(element, "data-none", links.length === 0);
     },

@@ -29,24 +29,24 @@ const refusals = {
  * Asks the wallet's user to sign and send the transactions that the members prepared.
  *
  * @param {Prepared} transaction
- * @param {(result: string) => string | null} objectionTo what speaks against it, by what the contract would answer to the first call; null: nothing does
+ * @param {(result: string) => string | null} checkResult what speaks against it, by what the contract would answer to the first call; null: nothing does
  *
  *
  * @throws Error whose message is for the user; the wallet's own where its person refused
  */
-export async function sendByWallet(transaction, objectionTo = () => null) {
+export async function sendByWallet(transaction, checkResult = () => null) {
   const ethereum = provider();
   if (ethereum === undefined) throw new Error("This browser has no wallet.");
   const [from] = /** @type {string[]} */ (
     await ethereum.request({ method: "eth_requestAccounts" })
   );
-  const current = await chainOf(ethereum);
+  const current = await fetchChainId(ethereum);
   if (current !== transaction.chainId) {
     throw new Error(`The wallet is on chain ${current}: expected ${transaction.chainId}.`);
   }
-  const { refusal, answer } = await trialOf(transaction, from);
+  const { refusal, result } = await simulate(transaction, from);
   if (refusal !== null) throw new Error(`The contract refuses it: ${refusal}.`);
-  const objection = objectionTo(answer ?? "");
+  const objection = checkResult(result ?? "");
   if (objection !== null) throw new Error(objection);
   for (const call of transaction.toSign) {
     await ethereum.request({ method: "eth_sendTransaction", params: [{ from, ...call }] });
@@ -57,42 +57,42 @@ export async function sendByWallet(transaction, objectionTo = () => null) {
  * @param {Prepared} transaction
  * @returns why the contract would refuse it of anyone; null: it would not, or the wallet cannot tell
  */
-export const refusalOf = async (transaction) => (await trialOf(transaction)).refusal;
+export const findRevertReason = async (transaction) => (await simulate(transaction)).refusal;
 
 /**
  * Has the wallet try the first call, and nothing signed: those behind it may need what it does.
  *
  * @param {Prepared} transaction
  * @param {string} [from] the sender; anyone by default
- * @returns {Promise<{ refusal: string | null, answer?: string }>} what the contract would answer, or why it would refuse; neither where the wallet cannot tell
+ * @returns {Promise<{ refusal: string | null, result?: string }>} what the contract would answer, or why it would refuse; neither where the wallet cannot tell
  *
  *
  */
-async function trialOf({ chainId, toSign: [call] }, from) {
+async function simulate({ chainId, toSign: [call] }, from) {
   const ethereum = provider();
   if (ethereum === undefined) return { refusal: null };
   try {
-    if ((await chainOf(ethereum)) !== chainId) return { refusal: null };
+    if ((await fetchChainId(ethereum)) !== chainId) return { refusal: null };
     // As of the next block: at the last one's time, a vote may not have begun.
     const params = [{ from, ...call }, "pending"];
     return {
       refusal: null,
-      answer: String(await ethereum.request({ method: "eth_call", params })),
+      result: String(await ethereum.request({ method: "eth_call", params })),
     };
   } catch (error) {
-    return { refusal: reasonIn(/** @type {ProviderError} */ (error)) };
+    return { refusal: parseRevertReason(/** @type {ProviderError} */ (error)) };
   }
 }
 
 /** @param {Provider} ethereum */
-const chainOf = async (ethereum) => Number(await ethereum.request({ method: "eth_chainId" }));
+const fetchChainId = async (ethereum) => Number(await ethereum.request({ method: "eth_chainId" }));
 
 /**
  * Wallets put what the chain said in different places.
  *
  * @param {ProviderError} error
  */
-function reasonIn({ message, data }) {
+function parseRevertReason({ message, data }) {
   const text = `${message} ${JSON.stringify(data)}`;
   if (!/revert/i.test(text)) return null;
   const known = Object.keys(refusals).find((selector) => text.includes(selector));

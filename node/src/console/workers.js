@@ -1,7 +1,8 @@
 /** The table of workers: presence, capabilities and reputation. */
+
+import { read } from "./api.js";
 import { h, pairs, setText } from "./dom.js";
-import { ago, amounts, cores, count, shortOf, timeOf } from "./format.js";
-import { read } from "./read.js";
+import { abbreviate, ago, amounts, cores, count, formatTime } from "./format.js";
 import { liveTable } from "./table.js";
 
 /** @import { JobWorker, ReputationChange } from "../../browser/responses.ts" */
@@ -9,11 +10,11 @@ import { liveTable } from "./table.js";
 
 /** @type {Columns<JobWorker & { isSimulated: boolean }>} */
 const columns = {
-  Worker: ({ address }) => ({ text: shortOf(address), href: `#jobs/${address}` }),
+  Worker: ({ address }) => ({ text: abbreviate(address), href: `#jobs/${address}` }),
   Status: ({ active, lastSeenMs }) =>
     active ? { text: "present", tone: "good" } : `left ${ago(Date.now() - lastSeenMs)}`,
-  "Verified by": verifierOf,
-  Capabilities: ({ capabilities }) => abilities(capabilities),
+  "Verified by": describeVerifier,
+  Capabilities: ({ capabilities }) => describeCapabilities(capabilities),
   Reputation: ({ reputation }) => count(reputation),
   "Jobs completed": ({ jobsCompleted, jobsFailed }) =>
     `${count(jobsCompleted)}, ${count(jobsFailed)} failed`,
@@ -25,7 +26,7 @@ const columns = {
  *
  * @param {JobWorker & { isSimulated: boolean }} worker
  */
-export function verifierOf({ kind, verified, verifiedBy, isSimulated }) {
+export function describeVerifier({ kind, verified, verifiedBy, isSimulated }) {
   if (kind !== "member" && !verified) return "nobody";
   if (kind !== "member" && verifiedBy === "operator") return "an operator";
   const role = kind === "member" ? " (member)" : "";
@@ -33,7 +34,7 @@ export function verifierOf({ kind, verified, verifiedBy, isSimulated }) {
 }
 
 /** @param {JobWorker["capabilities"]} capabilities */
-function abilities({ cpu, memoryMb, gpuModel, docker, wasm }) {
+function describeCapabilities({ cpu, memoryMb, gpuModel, docker, wasm }) {
   const runs = [docker && "containers", wasm && "wasm"].filter(Boolean).join(" and ");
   const machine = [cores(cpu), `${count(memoryMb)} MiB`, gpuModel].filter(Boolean);
   return `${runs || "nothing"}: ${machine.join(", ")}`;
@@ -41,7 +42,7 @@ function abilities({ cpu, memoryMb, gpuModel, docker, wasm }) {
 
 /** @param {() => boolean} isSimulated tells whether the cluster accepts simulated quotes */
 export function workerList(isSimulated) {
-  const table = liveTable({ title: "Workers", columns, keyOf: ({ address }) => address });
+  const table = liveTable({ title: "Workers", columns, getKey: ({ address }) => address });
   const element = h("section", { "aria-labelledby": "workers" });
   element.append(h("h2", { id: "workers" }, "Workers"), table.element);
   return {
@@ -66,7 +67,7 @@ const reasons = {
 
 /** @type {Columns<ReputationChange>} */
 const past = {
-  Time: ({ atMs }) => timeOf(atMs),
+  Time: ({ atMs }) => formatTime(atMs),
   Reason: ({ reason, quality }) =>
     (reasons[reason] ?? reason) + (quality === null ? "" : `, quality ${quality}`),
   Job: ({ job }) => (job === null ? "–" : { text: job, href: `#jobs/${job}` }),
@@ -78,7 +79,7 @@ const past = {
 export function workerView() {
   const title = h("h2", { class: "hash", tabindex: "-1" });
   const about = pairs(["Reputation", "Contact", "First seen"]);
-  const table = liveTable({ title: "Its reputation", columns: past, keyOf: (_, at) => at });
+  const table = liveTable({ title: "Its reputation", columns: past, getKey: (_, at) => at });
   const element = h(
     "section",
     { class: "opened", hidden: "" },
@@ -105,7 +106,7 @@ export function workerView() {
       ]);
       setText(title, worker.address);
       const { reputation, contact, registeredMs } = worker;
-      about.show([`${count(reputation)} of 1,000`, contact ?? "–", timeOf(registeredMs)]);
+      about.show([`${count(reputation)} of 1,000`, contact ?? "–", formatTime(registeredMs)]);
       table.show(changes);
     },
   };

@@ -6,19 +6,26 @@ type Reports = ReadonlyMap<string, object>;
 
 // A page's modules, for which the compiler has no types.
 const folder = "../../../node/src/console";
-const { headline, attestationOf, changesOfLeader, slowest, withNames, verifierOf } = {
+const {
+  headline,
+  summarizeAttestation,
+  leaderChanges,
+  slowestMember,
+  withNames,
+  describeVerifier,
+} = {
   ...(await import(`${folder}/headline.js`)),
   ...(await import(`${folder}/attestation.js`)),
-  ...(await import(`${folder}/facts.js`)),
+  ...(await import(`${folder}/clusterState.js`)),
   ...(await import(`${folder}/names.js`)),
   ...(await import(`${folder}/workers.js`)),
 } as {
   headline(report: object, reports: Reports): Line;
-  attestationOf(wallet: string, report: object, reports: Reports): Line;
-  changesOfLeader(report: object): readonly object[];
+  summarizeAttestation(wallet: string, report: object, reports: Reports): Line;
+  leaderChanges(report: object): readonly object[];
   withNames(report: object): { readonly members: readonly { readonly name: string }[] };
-  slowest(report: object): unknown;
-  verifierOf(worker: object): unknown;
+  slowestMember(report: object): unknown;
+  describeVerifier(worker: object): unknown;
 };
 
 const states = {
@@ -79,21 +86,23 @@ test.each([
   ["other", 1, "warn", "simulated, not checked"],
 ])("under root %s, the quote of node%i is %s: %s", (attestationRoot, number, tone, text) => {
   const report = reportOf("FLF", { attestationRoot });
-  expect(attestationOf(walletOf(number), report, new Map())).toMatchObject({ tone, text });
+  expect(summarizeAttestation(walletOf(number), report, new Map())).toMatchObject({ tone, text });
 });
 
 test("a worker that was verified by a simulated quote is shown as such", () => {
   const workload = { kind: "device", verified: true, verifiedBy: "app/hash" };
-  expect(verifierOf(workload)).toBe("quote");
-  expect(verifierOf({ ...workload, isSimulated: true })).toMatchObject({ text: "simulated quote" });
-  expect(verifierOf({ ...workload, verifiedBy: "operator", isSimulated: true })).toBe(
+  expect(describeVerifier(workload)).toBe("quote");
+  expect(describeVerifier({ ...workload, isSimulated: true })).toMatchObject({
+    text: "simulated quote",
+  });
+  expect(describeVerifier({ ...workload, verifiedBy: "operator", isSimulated: true })).toBe(
     "an operator",
   );
 });
 
 test("the leader is never shown as behind", () => {
   const follower = { role: "follower", lagEntries: 1 };
-  expect(slowest({ members: [{ role: "leader", lagEntries: 3 }, follower] })).toBe(follower);
+  expect(slowestMember({ members: [{ role: "leader", lagEntries: 3 }, follower] })).toBe(follower);
 });
 
 test("members are sorted by name, and keep their names in reports of earlier releases", () => {
@@ -107,7 +116,7 @@ test("members are sorted by name, and keep their names in reports of earlier rel
 test("a change of leader names its voters, also if the member reports only slots", () => {
   const bySlot = { reason: "no-confidence", leader: 1, voters: [1, 2] };
   const named = { ...bySlot, leaderName: "node7", voterNames: ["node10", "node7"] };
-  expect(changesOfLeader(reportOf("FLF", {}, [bySlot, named]))).toMatchObject([
+  expect(leaderChanges(reportOf("FLF", {}, [bySlot, named]))).toMatchObject([
     { leaderName: "node2", how: "was voted in by node1 and node2" },
     { leaderName: "node7", how: "was voted in by node7 and node10" },
   ]);

@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 type RangesOf = (prefix: Uint8Array, from: Uint8Array) => readonly (readonly Uint8Array[])[];
 // A page's module, for which the compiler has no types.
 const page = "../../../node/src/console/etcd.js";
-const { rangesOf } = (await import(page)) as { readonly rangesOf: RangesOf };
+const { keyRanges } = (await import(page)) as { readonly keyRanges: RangesOf };
 
 const bytes = (text: string) => new TextEncoder().encode(text);
 
@@ -18,7 +18,7 @@ const keys = [
 ];
 
 function listed(prefix: string, from = prefix || "\0"): readonly string[] {
-  const ranges = rangesOf(bytes(prefix), bytes(from));
+  const ranges = keyRanges(bytes(prefix), bytes(from));
   return ranges.flatMap(([first, end]) =>
     keys.filter((key) => {
       const isEndless = end?.length === 1 && end[0] === 0;

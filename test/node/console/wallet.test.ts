@@ -1,30 +1,30 @@
 /** What the console asks a browser's wallet to do, and what it says if the chain would refuse. */
 import { afterEach, expect, test, vi } from "vitest";
 
-type Asked = { readonly chainId: number; readonly toSign: readonly object[] };
+type Prepared = { readonly chainId: number; readonly toSign: readonly object[] };
 type Wallet = {
-  sendByWallet(asked: Asked, objectionTo?: (answer: string) => string | null): Promise<void>;
-  refusalOf(asked: Asked): Promise<string | null>;
+  sendByWallet(prepared: Prepared, checkResult?: (result: string) => string | null): Promise<void>;
+  findRevertReason(prepared: Prepared): Promise<string | null>;
 };
 // A page's module, for which the compiler has no types.
 const page = "../../../node/src/console/wallet.js";
-const { refusalOf, sendByWallet } = (await import(page)) as Wallet;
+const { findRevertReason, sendByWallet } = (await import(page)) as Wallet;
 
 const account = `0x${"a1".repeat(20)}`;
 const call = { to: `0x${"60".repeat(20)}`, value: "0x0", data: "0x1234" };
-const asked = { chainId: 31_337, toSign: [call] };
+const prepared = { chainId: 31_337, toSign: [call] };
 
 /** @param refusal the error of `eth_call` @returns what was sent */
 function install(refusal?: object, chainId = "0x7a69"): readonly unknown[] {
   const sent: unknown[] = [];
-  const answers: Readonly<Record<string, (params: readonly unknown[]) => unknown>> = {
+  const handlers: Readonly<Record<string, (params: readonly unknown[]) => unknown>> = {
     eth_requestAccounts: () => [account],
     eth_chainId: () => chainId,
     eth_call: () => (refusal === undefined ? "0x" : Promise.reject(refusal)),
     eth_sendTransaction: ([one]) => sent.push(one),
   };
   type Request = { readonly method: string; readonly params?: readonly unknown[] };
-  const request = async ({ method, params = [] }: Request) => answers[method]?.(params);
+  const request = async ({ method, params = [] }: Request) => handlers[method]?.(params);
   vi.stubGlobal("ethereum", { request });
   return sent;
 }
@@ -33,7 +33,7 @@ afterEach(() => vi.unstubAllGlobals());
 
 test("it signs what the contract would do", async () => {
   const sent = install();
-  await sendByWallet(asked);
+  await sendByWallet(prepared);
   expect(sent).toEqual([{ from: account, ...call }]);
 });
 
@@ -47,26 +47,28 @@ test("it signs nothing that the contract refuses, and says why", async () => {
   ]) {
     const sent = install(refusal);
     const why = "the contract that it calls does not belong to the timelock";
-    await expect(sendByWallet(asked)).rejects.toThrow(`The contract refuses it: ${why}.`);
+    await expect(sendByWallet(prepared)).rejects.toThrow(`The contract refuses it: ${why}.`);
     expect(sent).toEqual([]);
   }
   install({ message: "execution reverted: too late", data: "0x08c379a0" });
-  expect(await refusalOf(asked)).toBe("execution reverted: too late");
+  expect(await findRevertReason(prepared)).toBe("execution reverted: too late");
 });
 
 test("it signs nothing to whose answer the page objects", async () => {
   const sent = install();
-  const objecting = sendByWallet(asked, (answer) => (answer === "0x" ? "It does nothing." : null));
+  const objecting = sendByWallet(prepared, (result) =>
+    result === "0x" ? "It does nothing." : null,
+  );
   await expect(objecting).rejects.toThrow("It does nothing.");
   expect(sent).toEqual([]);
-  await sendByWallet(asked, () => null);
+  await sendByWallet(prepared, () => null);
   expect(sent).toHaveLength(1);
 });
 
 test("a wallet that cannot tell says nothing against it", async () => {
   install({ message: "the endpoint is away" });
-  expect(await refusalOf(asked)).toBeNull();
+  expect(await findRevertReason(prepared)).toBeNull();
   install({ message: "execution reverted" }, "0x1");
-  expect(await refusalOf(asked)).toBeNull();
-  await expect(sendByWallet(asked)).rejects.toThrow("The wallet is on chain 1: expected 31337.");
+  expect(await findRevertReason(prepared)).toBeNull();
+  await expect(sendByWallet(prepared)).rejects.toThrow("The wallet is on chain 1: expected 31337.");
 });

@@ -1,5 +1,5 @@
 /** Derives facts from a report: who leads, who is in touch, how many more may fail. */
-import { timeOf } from "./format.js";
+import { formatTime } from "./format.js";
 import { memberName, nameInSlot, nameList } from "./names.js";
 
 /** @import { Link, Mandate, Member, Report, Reports, Status } from "../../browser/responses.ts" */
@@ -9,30 +9,32 @@ import { memberName, nameInSlot, nameList } from "./names.js";
  */
 
 /** Members report several times a second. */
-const touchMs = 2_000;
+const reachableWithinMs = 2_000;
 
 /** @param {Member} member */
-export const isHeard = ({ lastHeardMs }) => lastHeardMs !== null && lastHeardMs < touchMs;
+export const isReachable = ({ lastHeardMs }) =>
+  lastHeardMs !== null && lastHeardMs < reachableWithinMs;
 
 /**
  * A member that is heard and has rejoined counts towards the quorum.
  *
  * @param {Member} member
  */
-export const isInTouch = (member) =>
-  isHeard(member) && (member.role === "leader" || member.role === "follower");
+export const isHealthy = (member) =>
+  isReachable(member) && (member.role === "leader" || member.role === "follower");
 
 /** @param {Report} report */
-export const seated = (report) => (report.members ?? []).filter(({ role }) => role !== "pending");
+export const admittedMembers = (report) =>
+  (report.members ?? []).filter(({ role }) => role !== "pending");
 
 /**
  * How many more members may fail until nothing can be written; below 0: so many are missing.
  *
  * @param {Report} report
  */
-export function spare(report) {
+export function failureTolerance(report) {
   const { quorum } = report.status;
-  return quorum === null ? null : seated(report).filter(isInTouch).length - quorum;
+  return quorum === null ? null : admittedMembers(report).filter(isHealthy).length - quorum;
 }
 
 /**
@@ -40,7 +42,7 @@ export function spare(report) {
  *
  * @param {Report} report
  */
-export function ledSince({ status, mandates }) {
+export function leaderSinceMs({ status, mandates }) {
   const other = mandates.findIndex(({ leader }) => leader !== status.leader?.slot);
   const first = other < 0 ? mandates.at(-1) : mandates[other - 1];
   return first?.timeMs ?? null;
@@ -59,13 +61,13 @@ export const entriesBehind = ({ role, lagEntries }) => (role === "leader" ? 0 : 
  * @param {Report} report
  * @returns {Member | null}
  */
-export function slowest(report) {
-  const lagging = seated(report).filter((member) => entriesBehind(member) > 0);
+export function slowestMember(report) {
+  const lagging = admittedMembers(report).filter((member) => entriesBehind(member) > 0);
   return lagging.sort((a, b) => entriesBehind(b) - entriesBehind(a))[0] ?? null;
 }
 
 /** @type {Partial<Record<Mandate["reason"], (mandate: Mandate, previous: Mandate | undefined) => string>>} */
-const beganBy = {
+const describeByReason = {
   genesis: () => "was the first leader",
   "no-confidence": ({ voterNames }) =>
     voterNames.length === 0 ? "was voted in" : `was voted in by ${nameList(voterNames)}`,
@@ -78,16 +80,16 @@ const beganBy = {
  *
  * @param {Report} report
  */
-export function changesOfLeader(report) {
+export function leaderChanges(report) {
   // Members of earlier releases report only slots.
-  const mandates = report.mandates.map((one) => ({
-    ...one,
-    leaderName: one.leaderName ?? nameInSlot(report, one.leader),
-    voterNames: one.voterNames ?? one.voters.map((slot) => nameInSlot(report, slot)),
+  const mandates = report.mandates.map((item) => ({
+    ...item,
+    leaderName: item.leaderName ?? nameInSlot(report, item.leader),
+    voterNames: item.voterNames ?? item.voters.map((slot) => nameInSlot(report, slot)),
   }));
-  return mandates.flatMap((one, at) => {
-    const how = beganBy[one.reason]?.(one, mandates[at + 1]);
-    return how === undefined ? [] : [{ ...one, how }];
+  return mandates.flatMap((item, at) => {
+    const how = describeByReason[item.reason]?.(item, mandates[at + 1]);
+    return how === undefined ? [] : [{ ...item, how }];
   });
 }
 
@@ -96,10 +98,10 @@ export function changesOfLeader(report) {
  * @param {Reports} reports
  * @returns {FindLink} tells what one member says of its channel to another, of the channels that `/peers` has; undefined: it has not said
  */
-export function channelsBy({ status, peers }, reports) {
-  const words = new Map([...reports].map(([wallet, one]) => [wallet, one?.peers]));
-  if (status.node.wallet !== null) words.set(status.node.wallet, peers);
-  return (from, to) => words.get(from.wallet)?.find(({ wallet }) => wallet === to.wallet);
+export function linkFinder({ status, peers }, reports) {
+  const linksByWallet = new Map([...reports].map(([wallet, item]) => [wallet, item?.peers]));
+  if (status.node.wallet !== null) linksByWallet.set(status.node.wallet, peers);
+  return (from, to) => linksByWallet.get(from.wallet)?.find(({ wallet }) => wallet === to.wallet);
 }
 
 /**
@@ -109,7 +111,7 @@ export function channelsBy({ status, peers }, reports) {
  * @param {Reports} reports
  */
 function outages(own, reports) {
-  const others = [...reports.values()].flatMap((one) => one?.status ?? []);
+  const others = [...reports.values()].flatMap((item) => item?.status ?? []);
   const statuses = [own, ...others.filter(({ node }) => node.wallet !== own.node.wallet)];
   const all = statuses.flatMap(({ node, away = [] }) =>
     away.map((outage) => ({ ...outage, wallet: node.wallet })),
@@ -119,7 +121,7 @@ function outages(own, reports) {
     const [{ part, since, affects, reason }] = same;
     const names = same.flatMap(({ wallet }) => (wallet === null ? [] : memberName(wallet)));
     const where = names.length === 0 ? "" : ` for ${nameList(names)}`;
-    return `the ${part} is unreachable${where} since ${timeOf(Date.parse(since))}: ${affects} (${reason})`;
+    return `the ${part} is unreachable${where} since ${formatTime(Date.parse(since))}: ${affects} (${reason})`;
   });
 }
 
@@ -134,7 +136,7 @@ export function refusalReason({ attested }) {
  * @param {Report} report
  * @param {Reports} reports
  */
-export function concerns({ status, health, members }, reports = new Map()) {
+export function warnings({ status, health, members }, reports = new Map()) {
   const refused = (members ?? []).filter(({ attestation }) => attestation === "refused");
   return [
     health.ok ? null : health.reason,
@@ -148,6 +150,6 @@ export function concerns({ status, health, members }, reports = new Map()) {
       : `The other members would not accept this node: ${status.attestation}`,
     ...refused.map((member) => `The quote of ${member.name} is refused: ${refusalReason(member)}`),
   ]
-    .filter((one) => one !== null)
-    .map((one) => one[0].toUpperCase() + one.slice(1));
+    .filter((item) => item !== null)
+    .map((item) => item[0].toUpperCase() + item.slice(1));
 }

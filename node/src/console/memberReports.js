@@ -2,24 +2,27 @@
 
 /** @import { Member, Report, Reports } from "../../browser/responses.ts" */
 
-const everyMs = 2_000;
-const askMs = 1_500;
+const pollIntervalMs = 2_000;
+const timeoutMs = 1_500;
 
 /**
  * @param {() => readonly Member[]} membersNow whom to ask
  * @returns {Reports} by wallet, the report that the member gave; null: it does not answer this browser
  *
  */
-export function askMembers(membersNow) {
+export function pollMembers(membersNow) {
   /** @type {Map<string, Report | null>} */
   const reports = new Map();
 
   /** @param {Member} member */
-  async function ask({ wallet, endpoint }) {
+  async function fetchReport({ wallet, endpoint }) {
     try {
-      const signal = AbortSignal.timeout(askMs);
-      const answer = await fetch(new URL("/ws/metrics", endpoint), { signal, credentials: "omit" });
-      reports.set(wallet, answer.ok ? await answer.json() : null);
+      const signal = AbortSignal.timeout(timeoutMs);
+      const response = await fetch(new URL("/ws/metrics", endpoint), {
+        signal,
+        credentials: "omit",
+      });
+      reports.set(wallet, response.ok ? await response.json() : null);
     } catch {
       reports.set(wallet, null);
     }
@@ -27,8 +30,8 @@ export function askMembers(membersNow) {
 
   async function round() {
     const members = document.hidden ? [] : membersNow();
-    await Promise.all(members.map(ask));
-    setTimeout(round, everyMs);
+    await Promise.all(members.map(fetchReport));
+    setTimeout(round, pollIntervalMs);
   }
 
   void round();

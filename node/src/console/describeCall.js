@@ -64,7 +64,7 @@ const known = {
     (name, image, replicas, spec) =>
       `Runs ${image} as ${name}, ${count(replicas)} times${spec === '""' ? "" : `, with ${spec}`}`,
   ),
-  "0xe1e53f50": decoder(["text", "number"], (name, many) => `Runs ${name} ${count(many)} times`),
+  "0xe1e53f50": decoder(["text", "number"], (name, total) => `Runs ${name} ${count(total)} times`),
   "0x80599e4b": decoder(["text"], (name) => `Ends ${name}`),
   "0xa660aca5": decoder(["address"], (to) => `Makes ${to} the guardian, who can cancel proposals`),
   "0xece40cc1": decoder(
@@ -84,7 +84,7 @@ const known = {
 };
 
 /** @param {{ to: string, value: string, data: string }} call as the governor contract stores it */
-export function sentenceOf({ to, value, data }) {
+export function describeCall({ to, value, data }) {
   const coins = value === "0" ? "" : `, with ${amount(value, null)}`;
   const selector = data.slice(0, 10);
   if (selector === "0x") return `Sends ${amount(value, null)} to ${to}.`;

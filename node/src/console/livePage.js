@@ -4,24 +4,24 @@ import { h, setText } from "./dom.js";
 import { errorMessage } from "./format.js";
 import { onSession } from "./session.js";
 
-const everyMs = 3_000;
+const pollIntervalMs = 3_000;
 
 /**
- * `title`: its heading; `parts`: the elements below; `ask`: has these show what holds now.
+ * `title`: its heading; `parts`: the elements below; `refresh`: has these show what holds now.
  * `hasChanged`: comes once a second, with whether the page is seen: whether to ask at once.
  *
- * @param {{ title: string, parts: readonly Node[], ask(): Promise<void>, hasChanged?: (isVisible: boolean) => boolean }} options
+ * @param {{ title: string, parts: readonly Node[], refresh(): Promise<void>, hasChanged?: (isVisible: boolean) => boolean }} options
  *
  */
-export function livePage({ title, parts, ask, hasChanged = () => false }) {
+export function livePage({ title, parts, refresh, hasChanged = () => false }) {
   const problem = h("p", { class: "problem", role: "status" });
   const element = h("div", {}, h("h1", { class: "plain" }, title), problem, ...parts);
-  let askedMs = Number.NEGATIVE_INFINITY;
+  let fetchedMs = Number.NEGATIVE_INFINITY;
 
   async function load() {
-    askedMs = performance.now();
+    fetchedMs = performance.now();
     try {
-      await ask();
+      await refresh();
       setText(problem, "");
     } catch (error) {
       setText(problem, errorMessage(error));
@@ -34,9 +34,9 @@ export function livePage({ title, parts, ask, hasChanged = () => false }) {
     open: load,
     /** Called once a second. */
     update() {
-      const isSeen = !(element.hidden || document.hidden);
-      const isDue = hasChanged(isSeen) || performance.now() - askedMs > everyMs;
-      if (isSeen && isDue) void load();
+      const isVisible = !(element.hidden || document.hidden);
+      const isDue = hasChanged(isVisible) || performance.now() - fetchedMs > pollIntervalMs;
+      if (isVisible && isDue) void load();
     },
   };
 }

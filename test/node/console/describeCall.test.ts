@@ -14,8 +14,8 @@ import { formerMembershipAbi } from "../../../scripts/testbed/chain/formerFuncti
 
 type Call = { readonly to: string; readonly value: string; readonly data: string };
 // A page's module, for which the compiler has no types.
-const page = "../../../node/src/console/proposed.js";
-const { sentenceOf } = (await import(page)) as { readonly sentenceOf: (call: Call) => string };
+const page = "../../../node/src/console/describeCall.js";
+const { describeCall } = (await import(page)) as { readonly describeCall: (call: Call) => string };
 
 const to = `0x${"c0".repeat(20)}`;
 const someone = `0x${"a1".repeat(20)}`;
@@ -95,36 +95,36 @@ test.each([
     [86_400n],
     "Has what was carried wait for 1 d 0 h before it is done",
   ],
-])("%# it says what a call does, and of which contract", (abi, name, args, said) => {
-  const its = AbiFunction.fromAbi(
+])("%# it says what a call does, and of which contract", (abi, name, args, description) => {
+  const abiFunction = AbiFunction.fromAbi(
     Abi.from(abi as never) as readonly unknown[],
     name,
   ) as AbiFunction.AbiFunction;
-  const data = AbiFunction.encodeData(its, args as never);
-  expect(sentenceOf({ to, value: "0", data })).toBe(`${said}: contract ${to}.`);
+  const data = AbiFunction.encodeData(abiFunction, args as never);
+  expect(describeCall({ to, value: "0", data })).toBe(`${description}: contract ${to}.`);
 });
 
 test("a text from the chain ends where its quotes do", () => {
   const set = AbiFunction.fromAbi(clusterParamsAbi, "set");
   const data = AbiFunction.encodeData(set, ['FEE" to 5: contract 0x12.\n\u202e', 0n]);
-  expect(sentenceOf({ to, value: "0", data })).toBe(
+  expect(describeCall({ to, value: "0", data })).toBe(
     `Sets "FEE\\" to 5: contract 0x12.\\n\\u{202e}" to 0: contract ${to}.`,
   );
 });
 
 test("what it does not know is shown as it is", () => {
   const unknown = "Calls a function that this page does not know, ";
-  expect(sentenceOf({ to, value: "0", data: "0x12345678" })).toBe(
+  expect(describeCall({ to, value: "0", data: "0x12345678" })).toBe(
     `${unknown}0x12345678: contract ${to}.`,
   );
   // Invalid arguments of a function that it knows.
   for (const rest of ["", "00", "f".repeat(64), `${"f".repeat(128)}`]) {
     const data = `0x2c2db520${rest}`;
-    expect(sentenceOf({ to, value: "0", data })).toBe(`${unknown}${data}: contract ${to}.`);
+    expect(describeCall({ to, value: "0", data })).toBe(`${unknown}${data}: contract ${to}.`);
   }
   const long = `0x12345678${"0".repeat(100_000)}`;
-  expect(sentenceOf({ to, value: "0", data: long })).toBe(
+  expect(describeCall({ to, value: "0", data: long })).toBe(
     `${unknown}${long.slice(0, 500)}…: contract ${to}.`,
   );
-  expect(sentenceOf({ to, value: `${ether}`, data: "0x" })).toBe(`Sends 1 coin to ${to}.`);
+  expect(describeCall({ to, value: `${ether}`, data: "0x" })).toBe(`Sends 1 coin to ${to}.`);
 });

@@ -7,7 +7,7 @@ import { errorMessage } from "./format.js";
  * @typedef {{ title: string, about: string, yes: string, act(): Promise<unknown> }} Confirmation
  */
 
-export function question() {
+export function confirmDialog() {
   const title = h("h2", { id: "question" });
   const about = h("p");
   const problem = h("p", { class: "problem", role: "alert" });
@@ -34,7 +34,7 @@ export function question() {
   return {
     element,
     /** @param {Confirmation} next `act` is called for a yes; what it throws is shown, and can be tried again */
-    ask(next) {
+    confirm(next) {
       act = next.act;
       setText(title, next.title);
       setText(about, next.about);
