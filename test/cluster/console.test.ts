@@ -93,7 +93,7 @@ test("the overview shows each member's name, token and wallet, and that its quot
   expect(await misleading.allTextContents()).toEqual([]);
 });
 
-test("it follows the loss of a leader without a reload", async () => {
+test("the console shows the loss of a leader without a reload", async () => {
   const first = await leader();
   const page = await open(followerOf(first));
   await expect.poll(() => headline(page).textContent(), patience).toMatch(/leads/);
@@ -111,13 +111,13 @@ test("it follows the loss of a leader without a reload", async () => {
   await cluster.restart(first);
 });
 
-test("where its own node ends it goes on at another, and comes back", async () => {
+test("the console fails over to another member, and returns to its own node", async () => {
   const first = await leader();
   const page = await open(first);
   await expect.poll(() => headline(page).textContent(), patience).toMatch(/leads/);
   await cluster.kill(first, "SIGKILL");
   const source = () => page.locator("#source").textContent();
-  await expect.poll(source, patience).toMatch(/is unreachable: as seen by/);
+  await expect.poll(source, patience).toMatch(/is unreachable. Showing data from/);
   await expect.poll(() => headline(page).textContent(), patience).toMatch(/leads/);
   await cluster.restart(first);
   await expect.poll(source, patience).toBe(new URL(url(first)).host);
@@ -131,12 +131,12 @@ test("the leader hands over from its own console", async () => {
     await opened.getByRole("button", { name: "Hand over" }).click({ timeout: 10_000 });
     return [at, opened] as const;
   }, patience);
-  await page.getByText(/leads, \d+ ms after it was asked for/).waitFor();
+  await page.getByText(/leads, \d+ ms after the request/).waitFor();
   expect(await leader()).not.toBe(first);
-  await page.getByText("Only the leader hands over").waitFor();
+  await page.getByText("Only the leader can hand over").waitFor();
 });
 
-test("a benchmark shows its figures, or ends at once when it is told to", async () => {
+test("a benchmark shows its results, and can be stopped early", async () => {
   const page = await open(0, "#drills");
   const its = page.getByRole("region", { name: "Benchmark" });
   await its.getByRole("button", { name: "Start" }).click();
@@ -149,7 +149,7 @@ test("a benchmark shows its figures, or ends at once when it is told to", async 
   expect(running).toBeNull();
 });
 
-test("it says when the node is starting, and shows all once it serves", async () => {
+test("the console reports a starting node, and shows all members once it serves", async () => {
   const follower = followerOf(await leader());
   await cluster.signalAgents("SIGKILL");
   await cluster.kill(follower, "SIGKILL");
@@ -172,7 +172,7 @@ test("it says when the node is starting, and shows all once it serves", async ()
   expect(await page.locator(".members tbody tr").count()).toBe(3);
 });
 
-test("it says when there is no quorum, and who is missing", async () => {
+test("the console reports a lost quorum and the unreachable members", async () => {
   const [first, second] = [await leader(), followerOf(await leader())];
   const page = await open((second + 1) % positions.length);
   await expect.poll(() => headline(page).textContent(), patience).toMatch(/leads/);
@@ -187,7 +187,7 @@ test("it says when there is no quorum, and who is missing", async () => {
   await Promise.all([first, second].map((position) => cluster.restart(position)));
 });
 
-test("it tells a member that is cut off from a cluster without a leader", async () => {
+test("the console distinguishes a partitioned member from a cluster without a leader", async () => {
   const follower = followerOf(await leader());
   const page = await open(follower);
   await expect.poll(() => headline(page).textContent(), patience).toMatch(/leads/);
@@ -203,7 +203,7 @@ test("it tells a member that is cut off from a cluster without a leader", async 
   await expect.poll(() => channels.getByRole("cell", { name: / ms$/ }).count(), patience).toBe(6);
 });
 
-test("it says that the chain is away, while writes go on", async () => {
+test("the console reports an unreachable chain while writes continue", async () => {
   const page = await open(0);
   await cluster.stopChain();
   await expect
@@ -213,7 +213,7 @@ test("it says that the chain is away, while writes go on", async () => {
   await cluster.startChain();
 });
 
-test("a key is edited on what was read, and shows how it came about", async () => {
+test("a key is saved only if it is unchanged, and its history is shown", async () => {
   const page = await open(0, "#store/shop%2Fanna");
   await page.getByLabel("Value").fill("one");
   await page.getByRole("button", { name: "Save" }).click();
@@ -225,7 +225,7 @@ test("a key is edited on what was read, and shows how it came about", async () =
   await expect.poll(() => page.locator(".history tbody tr").count()).toBe(2);
   await other.getByLabel("Value").fill("three");
   await other.getByRole("button", { name: "Save" }).click();
-  await other.getByText("it has changed since it was read").waitFor();
+  await other.getByText("the key has changed since it was read").waitFor();
   const [file] = await Promise.all([
     page.waitForEvent("download"),
     page.getByRole("button", { name: "Download proof" }).click(),
@@ -295,7 +295,7 @@ test("a vote is cast by the browser's wallet, and counted", async () => {
   const rpc = rpcEndpoint(cluster.rpcUrl, 0, patienceMs);
   const chain = ["--rpc", cluster.rpcUrl];
   await page.goto(`${url(0)}/#governance`);
-  await page.getByText("No votes govern this cluster yet.").waitFor();
+  await page.getByText("Governance is not set up for this cluster.").waitFor();
   await governance([address, "--cluster", url(0), ...chain]);
   const signing = ["--governance", address, "--unlocked", developer, "--yes", ...chain];
   await governance(["stake", "200000", ...signing]);
@@ -334,7 +334,7 @@ test("a vote is cast by the browser's wallet, and counted", async () => {
   await proposal.getByText("executed", { exact: true }).waitFor();
 });
 
-test("where no member has an engine, one line says how to have containers", async () => {
+test("the Deployments tab shows a setup hint if no member has Docker", async () => {
   const page = await open(0, "#deployments");
   await page.getByText(/^No member can run containers.* DOCKER_SOCKET=/).waitFor();
   const view = page.locator("#main > div:visible");
@@ -342,7 +342,7 @@ test("where no member has an engine, one line says how to have containers", asyn
 });
 
 test.each(["light", "dark"] as const)(
-  "nothing in it is hard to use, in %s",
+  "the page has no serious accessibility problem in the %s theme",
   async (colorScheme) => {
     const page = await browser.newPage({ colorScheme, viewport: { width: 360, height: 800 } });
     for (const view of [...views, "jobs/c1"]) {
@@ -355,7 +355,7 @@ test.each(["light", "dark"] as const)(
   },
 );
 
-test("with permissions on it asks who you are", async () => {
+test("the console asks for a sign-in when permissions are on", async () => {
   const page = await open(0, "#store");
   await ask("auth/user/add", { name: "root", password: "secret" });
   await ask("auth/user/grant", { user: "root", role: "root" });

@@ -57,7 +57,7 @@ async function call(method, path, body) {
   const type = body === undefined ? {} : { "content-type": "application/json" };
   const init = { method, headers: { ...credentials(), ...type }, body: JSON.stringify(body) };
   const response = await fetch(path, init).catch(() => {
-    throw new Error("This node does not answer.");
+    throw new Error("This node is unreachable.");
   });
   if (response.ok) return response;
   const { detail, code } = await response.json();

@@ -65,14 +65,14 @@ function onReport(next, origin) {
 /** @param {string} origin */
 function failoverNotice(origin) {
   const link = h("a", { href: origin, rel: "noreferrer" }, hostOf(origin));
-  return [`${location.host} is unreachable: as seen by `, link];
+  return [`${location.host} is unreachable. Showing data from `, link];
 }
 
 function onUnreachable() {
   setAttribute(source, "class", "source away");
   setText(source, `${location.host} is unreachable`);
   if (report !== null) views.overview.showUnreachable?.();
-  announce("No member answers");
+  announce("No member is reachable");
 }
 
 /**

@@ -20,14 +20,14 @@ export function benchmark() {
   ]);
   results.element.hidden = true;
   const about =
-    "This node writes and reads keys of the benchmark's own, for five seconds at the most, and removes them. Reads are linearizable.";
+    "This node writes and reads temporary keys for at most five seconds, and then deletes them. Reads are linearizable.";
 
   async function startBenchmark() {
     start.disabled = true;
     try {
       /** @type {{ id: unknown }} */
       const { id } = await change("POST", "api/v1/benchmark/start");
-      setText(statusLine, "Under way…");
+      setText(statusLine, "Running…");
       results.element.hidden = true;
       for (const part of [bar, stop]) part.hidden = false;
       await follow(id);
@@ -45,7 +45,7 @@ export function benchmark() {
   }
 
   /**
-   * Lasts until the benchmark has ended. If it was stopped, its figures come a moment later.
+   * Polls until the benchmark has ended. If it was stopped, its results come a moment later.
    *
    * @param {unknown} id
    */
@@ -57,7 +57,7 @@ export function benchmark() {
       if (last !== null && last.id === id) return show(last);
       if (running?.id !== id) pollsAfterEnd += 1;
     }
-    setText(statusLine, "It ended without figures.");
+    setText(statusLine, "The benchmark ended without results.");
   }
 
   /** @param {NonNullable<Benchmarks["last"]>} result */

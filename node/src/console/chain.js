@@ -35,10 +35,10 @@ function agreement({ status, contract, health }) {
   if (status.chain.problem !== undefined)
     return "The chain is unreachable. This is its last known state.";
   if (status.leader === null || !health.ok)
-    return "This node is not in touch with the leader that the contract names.";
+    return "This node cannot reach the leader that the contract names.";
   return status.leader.slot === contract.leader
-    ? "Both agree on who leads."
-    : "They differ: a change of leader is under way.";
+    ? "The contract and this node agree on the leader."
+    : "The contract and this node disagree: a leader change is in progress.";
 }
 
 /** @param {Report} report */
@@ -65,7 +65,7 @@ function anchored({ status: { anchor } }) {
 }
 
 /**
- * All hosts together can take back what no anchor on the chain covers.
+ * All hosts together could roll back the entries that are not anchored on the chain.
  *
  * @param {Report} report
  */

@@ -1,4 +1,4 @@
-/** Derives facts from a report: who leads, who is in touch, how many more may fail. */
+/** Derives the cluster's state from a report: the leader, the healthy members, and the failure tolerance. */
 import { formatTime } from "./format.js";
 import { memberName, nameInSlot, nameList } from "./names.js";
 
@@ -16,7 +16,7 @@ export const isReachable = ({ lastHeardMs }) =>
   lastHeardMs !== null && lastHeardMs < reachableWithinMs;
 
 /**
- * A member that is heard and has rejoined counts towards the quorum.
+ * A member that is reachable and has rejoined counts towards the quorum.
  *
  * @param {Member} member
  */
@@ -28,7 +28,7 @@ export const admittedMembers = (report) =>
   (report.members ?? []).filter(({ role }) => role !== "pending");
 
 /**
- * How many more members may fail until nothing can be written; below 0: so many are missing.
+ * How many more members may fail without stopping writes. If negative, that many are missing from a quorum.
  *
  * @param {Report} report
  */
@@ -96,7 +96,7 @@ export function leaderChanges(report) {
 /**
  * @param {Report} report
  * @param {Reports} reports
- * @returns {FindLink} tells what one member says of its channel to another, of the channels that `/peers` has; undefined: it has not said
+ * @returns {FindLink} a function that finds one member's report of its link to another, or undefined if there is none
  */
 export function linkFinder({ status, peers }, reports) {
   const linksByWallet = new Map([...reports].map(([wallet, item]) => [wallet, item?.peers]));
@@ -105,7 +105,7 @@ export function linkFinder({ status, peers }, reports) {
 }
 
 /**
- * One sentence for each part that is away, at this node or at others: the longest outage speaks for all.
+ * One sentence for each dependency that some member cannot reach, with the details of the longest outage.
  *
  * @param {Status} own
  * @param {Reports} reports

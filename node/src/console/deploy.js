@@ -74,8 +74,8 @@ export function deployForm({ confirm, onChange }) {
   /** @param {{ name: string }} request */
   function confirmReplacement(request) {
     confirm({
-      title: `${request.name} runs already: replace its image?`,
-      about: "What you did not fill in stays as it is.",
+      title: `${request.name} already exists. Replace its image?`,
+      about: "Settings that you left empty keep their values.",
       yes: "Replace",
       async act() {
         await change("POST", "deploy", request);
@@ -86,7 +86,7 @@ export function deployForm({ confirm, onChange }) {
 
   /** @param {{ name: string }} request */
   function onSubmitted({ name }) {
-    setText(statusLine, `Asked for ${name}.`);
+    setText(statusLine, `Submitted ${name}.`);
     element.reset();
     rest.open = false;
     onChange();

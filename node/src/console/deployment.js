@@ -65,7 +65,7 @@ export function deploymentView(name, { confirm, onChange }) {
       setAttribute(state, "data-tone", tone);
       setText(image, describeImage(deployment));
       setText(release, describeRollout(deployment));
-      setText(waiting, deployment.waiting === null ? "" : `It waits: ${deployment.waiting}`);
+      setText(waiting, deployment.waiting === null ? "" : `Waiting: ${deployment.waiting}`);
       replicas.show(
         deployment.replicas.map((replica) => ({ ...replica, done: isDone(replica, deployment) })),
       );
@@ -122,7 +122,7 @@ function summarize(deployment) {
 }
 
 /**
- * It ended well, and is not to be started again.
+ * Whether the replica exited with code 0 and will not be restarted.
  *
  * @param {Replica} replica
  * @param {Deployment} deployment
@@ -141,13 +141,13 @@ function describeRollout({ replicas, generation, spec }) {
   const newest = wanted.filter((replica) => replica.generation === generation).length;
   const before = wanted.length - newest;
   if (before === 0) return "";
-  return `Of the newest generation: ${count(newest)} of ${count(spec.replicas)} replicas. Of the one before: ${count(before)}.`;
+  return `Replicas of the newest generation: ${count(newest)} of ${count(spec.replicas)}. Replicas of the previous generation: ${count(before)}.`;
 }
 
 /** @param {Deployment} deployment */
 function describeImage({ spec, image, waiting }) {
   if (image === null && waiting !== null) return spec.image;
-  if (image === null) return `${spec.image}, whose digest is being found out`;
+  if (image === null) return `${spec.image}, resolving its digest`;
   return image === spec.image ? image : `${spec.image}, which is ${image}`;
 }
 
@@ -187,13 +187,13 @@ function deploymentControls(name, { confirm, onChange }) {
     return h("button", { type: "button", click, "aria-label": `${verb} ${name}` }, verb);
   };
   const rollback = confirmButton("Roll back", () => ({
-    about: `It goes back to ${former}, with the settings of then. The number of replicas stays, and so does each front whose port it had.`,
+    about: `The deployment returns to ${former} and that version's settings. The number of replicas is kept, and so is the front of each port that version had.`,
     act: () => change("POST", `${path}/rollback`).then(onChange),
   }));
   const remove = confirmButton("Remove", () => ({
     about: hasVolumes
-      ? "Its containers end. Its volumes stay, with their data."
-      : "Its containers end, and nothing of it stays.",
+      ? "Its containers are stopped. Its volumes and their data are kept."
+      : "Its containers are stopped, and nothing is kept.",
     act: () => change("DELETE", path).then(onChange),
   }));
   const parts = [image.element, replicas.element, rollback, remove];

@@ -1,4 +1,4 @@
-/** Deployments: what runs where, how it is and what happened last, and controls for users who may change it. */
+/** The Deployments tab: replicas, their health and recent events, and controls for users who may change it. */
 
 import { ApiError, change, read } from "./api.js";
 import { confirmDialog } from "./confirmDialog.js";
@@ -71,7 +71,7 @@ export function deployments() {
 /** @param {unknown} error */
 const isDenial = (error) => error instanceof ApiError && [401, 403].includes(error.status);
 
-/** Finds out by a change that has no effect. */
+/** Checks the permission with a write request that has no effect. */
 function checkWritePermission() {
   const nothing = { image: "any", replicas: 0 };
   return change("POST", "api/v1/deployments/any/plan", nothing).then(
@@ -81,7 +81,7 @@ function checkWritePermission() {
 }
 
 const denial =
-  'You may look, and change nothing: that takes the permission to write "dstack-cluster/deployments".';
+  'You have read-only access. Changes need write permission for "dstack-cluster/deployments".';
 
 /** @param {{ onChange(): void }} options */
 function contentView({ onChange }) {
@@ -124,5 +124,5 @@ function contentView({ onChange }) {
 function setupHint(machines) {
   const reasons = [...new Set(machines.flatMap(({ reason }) => reason ?? []))];
   const why = reasons.length === 0 ? "" : `: ${reasons.join("; ")}`;
-  return `No member can run containers${why}. To have that, start nodes with DOCKER_SOCKET=/var/run/docker.sock.`;
+  return `No member can run containers${why}. To enable this, start nodes with DOCKER_SOCKET=/var/run/docker.sock.`;
 }

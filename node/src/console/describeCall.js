@@ -11,7 +11,7 @@ const wordDigits = 64;
 const shownMax = 500;
 
 /**
- * By selector: what the arguments are, and what is said of them.
+ * The argument types and the description of each known function, by selector.
  *
  * @type {Record<string, Decoder>}
  */
@@ -19,13 +19,13 @@ const known = {
   "0x2c2db520": decoder(["text", "number"], (name, value) => `Sets ${name} to ${count(value)}`),
   "0x30f738be": decoder(
     ["number", "address"],
-    (points, to) => `Has jobs pay ${points / 100} % of their rewards to ${to}`,
+    (points, to) => `Sets the job fee to ${points / 100} % of rewards, paid to ${to}`,
   ),
   "0x02fb4d85": decoder(
     ["address", "integer"],
     (account, burnt) => `Burns up to ${units(burnt)} tokens of the stake of ${account}`,
   ),
-  "0x79ba5097": decoder([], () => "Takes over the ownership that was offered"),
+  "0x79ba5097": decoder([], () => "Accepts the pending transfer of ownership"),
   "0xf2fde38b": decoder(["address"], (to) => `Offers the ownership to ${to}`),
   "0xdfc77223": decoder(["hex"], (hash) => `Allows members to run the compose hash ${hash}`),
   "0x67b3f22c": decoder(["hex"], (hash) => `No longer allows the compose hash ${hash}`),
@@ -34,16 +34,18 @@ const known = {
   "0x06a3ae96": decoder(["hex"], (hash) => `Allows the OS image ${hash}`),
   "0x9425bac6": decoder(["hex"], (hash) => `No longer allows the OS image ${hash}`),
   "0x7c4beeb8": decoder(["flag"], (any) =>
-    any ? "Allows any device" : "Allows none but the listed devices",
+    any ? "Allows any device" : "Allows only the listed devices",
   ),
   "0x6e4c7422": decoder(["flag"], (strict) =>
-    strict ? "Requires machines that are up to date" : "Takes machines that are not up to date too",
+    strict
+      ? "Requires machines that are up to date"
+      : "Also accepts machines that are not up to date",
   ),
   "0xeff661cd": decoder(["flag"], (gated) =>
-    gated ? "Gives keys to nodes with a token alone" : "Gives keys to nodes without a token too",
+    gated ? "Gives keys only to nodes with a token" : "Gives keys to nodes without a token too",
   ),
-  "0xfe88338e": decoder(["address"], (root) => `Believes the keys that the KMS ${root} gives`),
-  "0x253e6e1b": decoder(["address"], (app) => `Believes keys of the app ${app}`),
+  "0xfe88338e": decoder(["address"], (root) => `Trusts keys from the KMS ${root}`),
+  "0x253e6e1b": decoder(["address"], (app) => `Trusts keys of the app ${app}`),
   "0xddceb0e4": decoder(["text"], (domain) => `Allows endpoints under ${domain}`),
   "0xdd530c6a": decoder(["text"], (domain) => `No longer lists the domain ${domain} for endpoints`),
   "0x9e91b690": decoder(
@@ -54,32 +56,38 @@ const known = {
   "0xe9468a71": decoder(["flag", "integer"], (open, price) =>
     open
       ? `Lets anyone mint a node's token, for ${amount(price, null)}`
-      : "Mints tokens by votes alone",
+      : "Allows minting only by vote",
   ),
-  "0x51cff8d9": decoder(["address"], (to) => `Pays what tokens have cost to ${to}`),
-  "0x3790cf57": decoder(["integer"], (token) => `Takes the node with token ${token} out`),
-  "0x20c5429b": decoder(["integer"], (token) => `Revokes the node with token ${token}, for good`),
+  "0x51cff8d9": decoder(["address"], (to) => `Sends the proceeds of minting to ${to}`),
+  "0x3790cf57": decoder(["integer"], (token) => `Retires the node with token ${token}`),
+  "0x20c5429b": decoder(
+    ["integer"],
+    (token) => `Revokes the node with token ${token}, permanently`,
+  ),
   "0x689876cd": decoder(
     ["text", "text", "number", "text"],
     (name, image, replicas, spec) =>
       `Runs ${image} as ${name}, ${count(replicas)} times${spec === '""' ? "" : `, with ${spec}`}`,
   ),
   "0xe1e53f50": decoder(["text", "number"], (name, total) => `Runs ${name} ${count(total)} times`),
-  "0x80599e4b": decoder(["text"], (name) => `Ends ${name}`),
+  "0x80599e4b": decoder(["text"], (name) => `Removes the deployment ${name}`),
   "0xa660aca5": decoder(["address"], (to) => `Makes ${to} the guardian, who can cancel proposals`),
   "0xece40cc1": decoder(
     ["integer"],
-    (least) => `Has whoever proposes stake at least ${units(least)} tokens`,
+    (least) => `Requires proposers to stake at least ${units(least)} tokens`,
   ),
   "0x79051887": decoder(
     ["number"],
-    (seconds) => `Has votes begin ${duration(1_000 * seconds)} after a proposal`,
+    (seconds) => `Starts voting ${duration(1_000 * seconds)} after a proposal`,
   ),
-  "0xe540d01d": decoder(["number"], (seconds) => `Has votes last ${duration(1_000 * seconds)}`),
+  "0xe540d01d": decoder(
+    ["number"],
+    (seconds) => `Sets the voting period to ${duration(1_000 * seconds)}`,
+  ),
   "0x06f3f9e6": decoder(["number"], (percent) => `Sets the quorum to ${percent} % of all tokens`),
   "0x64d62353": decoder(
     ["number"],
-    (seconds) => `Has what was carried wait for ${duration(1_000 * seconds)} before it is done`,
+    (seconds) => `Delays passed proposals by ${duration(1_000 * seconds)} before execution`,
   ),
 };
 

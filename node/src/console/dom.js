@@ -1,4 +1,4 @@
-/** Elements without a framework: made once, then changed only where what they show has changed. */
+/** DOM helpers. Elements are created once, and updated only when their content changes. */
 
 import { abbreviate } from "./format.js";
 

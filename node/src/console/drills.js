@@ -33,7 +33,7 @@ function handOver() {
   );
   const elsewhere = h("p");
   const about =
-    "The leader has the contract name another member. It costs the gas of a transaction, so a member does it once in ten minutes.";
+    "The leader sends a transaction that makes another member the leader. This costs gas, so each member can do it only once in ten minutes.";
   /** @type {readonly Member[]} */
   let members = [];
   /**
@@ -92,10 +92,7 @@ function handOver() {
       showLeaderLink(elsewhere, leader);
       if (drill === null || leader === null || leader.wallet === drill.from) return;
       const tookMs = Math.round(performance.now() - drill.sinceMs);
-      setText(
-        statusLine,
-        `${memberName(leader.wallet)} leads, ${tookMs} ms after it was asked for.`,
-      );
+      setText(statusLine, `${memberName(leader.wallet)} leads, ${tookMs} ms after the request.`);
       drill = null;
     },
   };
@@ -109,7 +106,7 @@ function handOver() {
  */
 function showLeaderLink(element, leader) {
   const text =
-    leader === null ? "There is no leader to hand over." : "Only the leader hands over: ";
+    leader === null ? "There is no leader to hand over." : "Only the leader can hand over: ";
   const shown = leader?.wallet ?? "none";
   if (element.dataset.leader === shown) return;
   element.dataset.leader = shown;

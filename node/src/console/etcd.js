@@ -29,7 +29,7 @@ export async function callEtcd(path, body) {
 /** @type {Record<string, string>} */
 const friendlyMessages = {
   "etcdserver: user name is empty": "Permissions are on: sign in to see the store.",
-  "etcdserver: permission denied": "This user may not do that.",
+  "etcdserver: permission denied": "Permission denied for this user.",
   "etcdserver: invalid auth token": "The session has ended: sign in again.",
 };
 

@@ -8,7 +8,7 @@ const days = new Intl.DateTimeFormat(undefined, { dateStyle: "medium", timeStyle
 export const count = (value) => numbers.format(Math.round(value));
 
 /**
- * Parts of one count.
+ * CPU counts may be fractional.
  *
  * @param {number} cpu
  */
@@ -19,10 +19,10 @@ export const cores = (cpu) => `${cpu} ${cpu === 1 ? "core" : "cores"}`;
  *
  * @param {number} value
  * @param {string} one
- * @param {string} total
+ * @param {string} plural
  */
-export function pluralize(value, one, total = `${one}s`) {
-  return `${count(value)} ${value === 1 ? one : total}`;
+export function pluralize(value, one, plural = `${one}s`) {
+  return `${count(value)} ${value === 1 ? one : plural}`;
 }
 
 const dayMs = 86_400_000;

@@ -1,4 +1,4 @@
-/** Votes: what is proposed, what it would do and how it stands; and the numbers that the cluster follows. */
+/** The Governance tab: proposals with their calls and votes, and the cluster's current parameters. */
 
 import { read } from "./api.js";
 import { h, syncList, tile } from "./dom.js";
@@ -24,7 +24,7 @@ export function governance() {
   const empty = emptyHint();
   const [top, parameters] = [figures(), parameterTable()];
   const list = h("div");
-  const none = h("p", { class: "quiet" }, "Nothing was proposed yet.");
+  const none = h("p", { class: "quiet" }, "There are no proposals yet.");
   /** @type {(proposals: readonly Proposal[]) => void} */
   const show = syncList(list, ({ id }) => id, proposalView);
   const content = h("div", { hidden: "" }, top.element, none, list, parameters.element);
@@ -58,8 +58,8 @@ function isActive(state) {
 
 function emptyHint() {
   const command = h("code", {}, "npx dstack-cluster governance");
-  const rest = " has the members follow the contracts by which its token's holders vote.";
-  return h("p", { hidden: "" }, "No votes govern this cluster yet. ", command, rest);
+  const rest = " enables voting by token holders.";
+  return h("p", { hidden: "" }, "Governance is not set up for this cluster. ", command, rest);
 }
 
 function figures() {

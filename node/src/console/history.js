@@ -33,7 +33,7 @@ export async function fetchHistory(key, stored, revision) {
     if (kvs.length === 0) break;
     past.push(kvs[0]);
   }
-  // Each revision took an entry of the log: so many have come since the key was written, at the least.
+  // Each revision uses one log entry, so at least this many entries follow the key's last write.
   const since = revision - Number(stored.mod_revision);
   const { written, from } = await findWrites(formatBytes(key), past.length, since);
   // The log may hold a newer write than was read.

@@ -1,4 +1,4 @@
-/** Jobs by their states, and one with all that happened to it. */
+/** The list of jobs by state, and the details and history of one job. */
 
 import { read } from "./api.js";
 import { h, pairs, setAttribute, setText, syncList } from "./dom.js";
@@ -111,16 +111,16 @@ const facts = {
   "Image or module": (job) =>
     ("image" in job ? job.image : undefined) ??
     ("module" in job ? job.module : undefined) ??
-    "its description is not here yet",
+    "not described yet",
   Requirements: ({ requirements: needs }) =>
     needs === null ? "–" : `${cores(needs.cpu)}, ${count(needs.memoryMb)} MiB`,
   "Matching results": ({ replication, submittedBy, status }) =>
     replication === 1
       ? "–"
-      : `${submittedBy.length} answered; ${replication} have to come to the same${status === "open" ? ", and another one is awaited" : ""}`,
+      : `${submittedBy.length} submitted; ${replication} must match${status === "open" ? "; waiting for another worker" : ""}`,
   Deadline: ({ deadline }) => formatTime(1_000 * deadline),
   Reward: formatReward,
-  Settled: ({ chain }) => (chain === null ? "–" : (chain.closedIn ?? "not by the contract yet")),
+  Settled: ({ chain }) => (chain === null ? "–" : (chain.closedIn ?? "not yet")),
   Quality: ({ quality }) => (quality === null ? "–" : `${quality} of 100`),
   "Disputed because": ({ disputeReason }) => disputeReason ?? "–",
   "Last error": ({ lastError }) => lastError ?? "–",
@@ -128,26 +128,26 @@ const facts = {
 
 /** @type {Record<string, string>} */
 const eventLabels = {
-  created: "asked for",
+  created: "created",
   funded: "funded on the chain",
-  ready: "its turn came",
-  claimed: "taken",
-  lost: "silent",
+  ready: "ready to run",
+  claimed: "claimed",
+  lost: "worker unreachable",
   completed: "result submitted",
-  released: "given back",
-  ended: "time was over",
+  released: "released by the worker",
+  ended: "deadline passed",
   upheld: "an arbiter confirmed it",
-  rejected: "an arbiter refused it",
-  cancelled: "called off",
-  reverted: "the chain took back its block",
+  rejected: "an arbiter rejected it",
+  cancelled: "cancelled",
+  reverted: "reverted by a chain reorganisation",
 };
 const failureEvents = new Set(["failed", "lost", "rejected", "reverted"]);
 
 /** @param {JobEvent} jobEvent */
 function describeEvent({ event, from, error, by, reason }) {
   if (reason !== undefined) return `offered by ${reason}`;
-  if (event === "cancelled" && by === null) return `called off: ${error}`;
-  if (event === "lost" && from === "assigned") return "did not take it";
+  if (event === "cancelled" && by === null) return `cancelled: ${error}`;
+  if (event === "lost" && from === "assigned") return "the worker did not claim it";
   const text = eventLabels[event] ?? event;
   return failureEvents.has(event) && error !== null ? `${text}: ${error}` : text;
 }
@@ -160,7 +160,7 @@ const past = {
   Worker: ({ worker }) => workerLink(worker),
 };
 
-/** The one that the address names: `#jobs/c5`. */
+/** The details of the item named in the URL: `#jobs/c5`. */
 export function jobView() {
   const title = h("h2", { tabindex: "-1" });
   const about = pairs(Object.keys(facts));
@@ -217,7 +217,7 @@ function outputView() {
     const response = await read(`jobs/${id}/${hasResult ? "output" : "log"}`).catch(() => ({
       text: "",
     }));
-    const none = hasResult ? "Nothing." : "Nothing so far, or its worker does not share it.";
+    const none = hasResult ? "No output." : "No output yet, or the worker does not share it.";
     setText(text, response.output || response.text || none);
   }
 

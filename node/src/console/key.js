@@ -1,4 +1,4 @@
-/** One key: its value to edit on what was read, how it came about, and the proof of it. */
+/** The view of one key: an editor that saves with compare-and-swap, the key's history, and its proof. */
 import { h, setText } from "./dom.js";
 import {
   callEtcd,
@@ -66,7 +66,7 @@ export function keyView({ onChange }) {
         await show(key);
         form.showStatus("Written.");
         onChange();
-      } else form.showStatus("Not written: it has changed since it was read. Read it again.");
+      } else form.showStatus("Not saved: the key has changed since it was read. Reload it.");
     } catch (error) {
       form.showStatus(errorMessage(error));
     }
@@ -112,7 +112,7 @@ export async function saveProof(key) {
     URL.revokeObjectURL(url);
     return "Saved. To check it: dstack-cluster receipt proof.json";
   } catch {
-    return "This node does not answer.";
+    return "This node is unreachable.";
   }
 }
 
@@ -129,7 +129,7 @@ function keyForm({ save, remove, proof, reload }) {
   const button = (text, click) => h("button", { type: "button", click }, text);
   const saving = h("button", { class: "main" }, "Save");
   const removing = button("Delete", remove);
-  const others = [removing, button("Download proof", proof), button("Read again", reload)];
+  const others = [removing, button("Download proof", proof), button("Reload", reload)];
   /** @param {Event} event */
   const submit = (event) => {
     event.preventDefault();
@@ -166,12 +166,12 @@ const carriageReturn = 13;
  * @param {Uint8Array} bytes
  */
 function describe(stored, bytes) {
-  if (stored === null) return "It holds nothing yet.";
+  if (stored === null) return "This key does not exist yet.";
   const { mod_revision: revision, version, lease } = stored;
   const times = version === "1" ? "once" : `${count(Number(version))} times`;
   const parts = [`Revision ${count(Number(revision))}, written ${times}`];
-  if (lease !== undefined) parts.push("ends with its lease");
-  if (decodeText(bytes) === null) parts.push("no text, so it is shown as hex");
+  if (lease !== undefined) parts.push("expires with its lease");
+  if (decodeText(bytes) === null) parts.push("not valid UTF-8, so it is shown as hex");
   else if (bytes.includes(carriageReturn))
     parts.push("read-only here, as editing would change its line ends");
   return `${parts.join("; ")}.`;

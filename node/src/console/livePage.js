@@ -7,8 +7,8 @@ import { onSession } from "./session.js";
 const pollIntervalMs = 3_000;
 
 /**
- * `title`: its heading; `parts`: the elements below; `refresh`: has these show what holds now.
- * `hasChanged`: comes once a second, with whether the page is seen: whether to ask at once.
+ * `refresh` fetches the data and updates `parts`, the elements below the title.
+ * `hasChanged`: called once a second; if it returns true, the page refreshes at once.
  *
  * @param {{ title: string, parts: readonly Node[], refresh(): Promise<void>, hasChanged?: (isVisible: boolean) => boolean }} options
  *

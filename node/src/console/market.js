@@ -1,5 +1,5 @@
 /**
- * The market: jobs and how far they are, who does them, and what the contract has still to pay.
+ * The Jobs tab: jobs and their progress, workers, and unsettled rewards.
  *
  * A stream signals changes; the page then fetches its data again, at most once a second.
  */
@@ -55,7 +55,7 @@ export function market() {
   };
 }
 
-/** @returns {(isVisible: boolean) => boolean} tells whether anything has happened to a job since it was asked last; unseen, the page listens to nothing */
+/** @returns {(isVisible: boolean) => boolean} reports whether a job has changed since the last call; it closes the stream while the page is hidden */
 function watchJobs() {
   /** @type {EventSource | null} */
   let source = null;
@@ -79,12 +79,12 @@ function watchJobs() {
 
 function emptyHint() {
   const command = h("code", {}, "npm run demo -- work");
-  const rest = " makes one, has a worker do it, and shows how it is paid by proof.";
-  return h("p", { hidden: "" }, "Nobody has asked for a job here yet. ", command, rest);
+  const rest = " creates a job, runs it on a worker, and settles its reward.";
+  return h("p", { hidden: "" }, "There are no jobs yet. ", command, rest);
 }
 
 /**
- * How many jobs had a worker as soon as their tiers promise; and what workers had to do, most of whom may have left.
+ * The share of jobs that started within their tier's promise, and the workers' utilisation over 30 days.
  *
  * @param {JobStats["promises"]} promises
  * @param {JobStats["capacity"]} capacity
@@ -119,7 +119,8 @@ function figures() {
         ([, total]) => total > 0,
       );
       const listed = states.map(([state, total]) => `${count(total)} ${state}`).join(", ");
-      const since = queue.oldestMs === null ? "" : `; the oldest waits ${duration(queue.oldestMs)}`;
+      const since =
+        queue.oldestMs === null ? "" : `; the oldest has waited ${duration(queue.oldestMs)}`;
       underWay.show(count(jobs - ended), (listed || "no job is waiting or running") + since);
       begun.show(...onTimeSummary(promises, capacity));
       const after = tookMs === null ? "" : `, after ${duration(tookMs)} on average`;

@@ -1,4 +1,4 @@
-/** Asks each member directly for its view: one that is cut off or lied to differs from the rest. */
+/** Polls each member's own report. This reveals a member that is cut off or gets false data. */
 
 /** @import { Member, Report, Reports } from "../../browser/responses.ts" */
 

@@ -110,7 +110,7 @@ function roleBadge(member) {
  * @param {Report["contract"]} state
  */
 function contractStatus({ slot, role }, state) {
-  if (role === "pending") return "waits to be admitted";
+  if (role === "pending") return "waiting for admission";
   if (state?.revoked.includes(slot)) return "revoked";
   if (state?.departing.includes(slot)) return "leaving";
   return state?.leader === slot ? "leader" : "member";

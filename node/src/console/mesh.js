@@ -98,7 +98,7 @@ function line() {
       const ends = { x1: a.x, y1: a.y, x2: b.x, y2: b.y };
       for (const [name, value] of Object.entries(ends)) setAttribute(element, name, value);
       setAttribute(element, "class", state);
-      // The farther, the thinner: 4 up to a millisecond, 1 from a second on.
+      // Slower links are thinner: the width is 4 up to a millisecond, and 1 from a second.
       const width = 4 - Math.min(3, Math.max(0, Math.log10(ms ?? 1)));
       setAttribute(element, "stroke-width", state === "up" ? (width * scale).toFixed(1) : 2);
     },

@@ -1,4 +1,4 @@
-/** The first view: is there a leader, how much more may fail, and what each member says and proves. */
+/** The Overview tab: the leader, the failure tolerance, and each member's state and attestation. */
 
 import { chainPanel } from "./chain.js";
 import {
@@ -42,7 +42,7 @@ export function overview(reports) {
     showUnreachable: () =>
       top.showHeadline({
         tone: "bad",
-        text: "No member answers",
+        text: "No member is reachable",
         more: "showing the last known state",
       }),
   };

@@ -7,8 +7,11 @@ import { errorMessage } from "./format.js";
 /** @import { Placement } from "../../browser/responses.ts" */
 
 const meanings = new Map([
-  [null, "Jobs are offered as by spread, but workers may also take them unasked."],
-  ["spread", "Each job goes to the worker with most room."],
+  [
+    null,
+    "Jobs are offered as with spread, but workers may also claim jobs that were not offered to them.",
+  ],
+  ["spread", "Each job goes to the worker with the most free capacity."],
   ["binpack", "Each job goes to the fullest worker that still has room."],
   ["trust", "Each job goes to the most trusted worker."],
   ["cost", "Each job goes to the cheapest worker."],

@@ -43,13 +43,13 @@ const steps = [
   { text: "Execute", call: "execute", isAvailable: isDue },
 ];
 /**
- * The governor answers to a vote how much it weighs.
+ * The governor returns the weight of a vote.
  *
  * @param {string} result
  */
 const checkVoteWeight = (result) =>
   /^0x0+$/.test(result)
-    ? "Your account had no votes when the vote began: it would count nothing. Nothing was sent."
+    ? "Your account had no votes when the vote began: your vote would not count. Nothing was sent."
     : null;
 /**
  * @param {string} id
@@ -69,11 +69,11 @@ export function proposalView({ id, description, descriptionHash, isCut, proposer
   const title = h("h2", { id: name }, description.split("\n")[0] || "Without a description", " ");
   title.append(phase);
   const does = h("ul", { class: "does" }, ...calls.map((call) => h("li", {}, describeCall(call))));
-  const more = "The members know only a part of this proposal: it may do more than is said here.";
+  const more = "The members know only a part of this proposal: it may do more than is shown here.";
   const warning = descriptionHash === null ? h("p", { class: "problem" }, more) : null;
-  const all = h("a", { href: `api/v1/governance/proposals/${id}` }, "all of it");
+  const all = h("a", { href: `api/v1/governance/proposals/${id}` }, "the full proposal");
   const rest = isCut
-    ? h("p", {}, "It is too long for this page, which shows its start: ", all)
+    ? h("p", {}, "This page shows only the start of this long proposal. See ", all)
     : null;
   const when = h("p");
   const votes = pairs(["For", "Against", "Abstain", "Quorum"]);
@@ -118,18 +118,19 @@ function describeState({ phase, startsAt, endsAt, readyAt, votes, quorum }, now,
   const until = (then) => duration(1_000 * ((then ?? now) - now));
   if (phase === "pending") return `The vote begins in ${until(startsAt)}: stakes count as of then.`;
   if (phase === "active") return `The vote ends in ${until(endsAt)}.`;
-  if (phase === "succeeded") return "It was carried. Anyone can queue it.";
+  if (phase === "succeeded") return "The proposal passed. Anyone can queue it.";
   if (phase === "defeated") {
     return BigInt(votes.for) + BigInt(votes.abstain) < BigInt(quorum ?? 0)
-      ? "It was not carried: those for it and those who abstained were fewer than the quorum."
-      : "It was not carried: no more were for it than against it.";
+      ? "The proposal failed: the votes for it and the abstentions did not reach the quorum."
+      : "The proposal failed: it did not get more votes for than against.";
   }
-  if (phase === "expired") return "It was carried, and nobody executed it in time.";
+  if (phase === "expired") return "The proposal passed, but nobody executed it in time.";
   if (phase !== "queued") return "";
-  if (now < (readyAt ?? 0)) return `It was carried. Anyone can execute it in ${until(readyAt)}.`;
+  if (now < (readyAt ?? 0))
+    return `The proposal passed. Anyone can execute it in ${until(readyAt)}.`;
   return refusal === null
-    ? "It was carried, and anyone can execute it."
-    : `It was carried, but the contract refuses to execute it: ${refusal}.`;
+    ? "The proposal passed, and anyone can execute it."
+    : `The proposal passed, but the contract refuses to execute it: ${refusal}.`;
 }
 
 /**
@@ -162,7 +163,7 @@ function proposalActions(id) {
     h("button", { type: "button", click: () => act(step) }, step.text),
   );
   const command = h("code");
-  const byHand = h("p", {}, "This browser has no wallet. By hand: ", command);
+  const byHand = h("p", {}, "This browser has no wallet. Use the command line: ", command);
   const tools = h("div", { class: "tools" }, ...buttons);
   const element = h("div", { class: "vote" }, tools, byHand, statusLine);
 

@@ -20,14 +20,14 @@ export function services() {
       lists.replaceChildren(...names.map((name) => table(name, groups.get(name) ?? [])));
       setText(problem, "");
     } catch {
-      setText(problem, "This node does not answer.");
+      setText(problem, "This node is unreachable.");
     }
   }
 
   const title = h("h1", { class: "plain" }, "Services");
   const docs = h("a", { href: "docs" }, "Try them out");
-  const description = h("a", { href: "openapi.json" }, "their description");
-  const ways = h("p", { class: "ways" }, docs, ", or give programs ", description, ".");
+  const description = h("a", { href: "openapi.json" }, "the OpenAPI document");
+  const ways = h("p", { class: "ways" }, docs, ", or download ", description, ".");
   return { element: h("div", {}, title, ways, problem, lists), open: load };
 }
 

@@ -73,7 +73,7 @@ function signInDialog() {
 }
 
 const noUsers =
-  "Permissions are off: nobody has to sign in, and anyone who gets here may do everything.";
+  "Permissions are off: nobody has to sign in, and anyone who can reach this node has full access.";
 
 /**
  * @param {string} name
@@ -91,6 +91,6 @@ async function authenticate(name, password) {
     if (response.ok) return { token };
     return { problem: message.endsWith("is not enabled") ? noUsers : message };
   } catch {
-    return { problem: "This node does not answer." };
+    return { problem: "This node is unreachable." };
   }
 }

@@ -31,7 +31,7 @@ export function settlement() {
     }),
     getKey: ({ id }) => id,
   });
-  const none = h("p", { class: "quiet" }, "The contract has settled all that is decided.");
+  const none = h("p", { class: "quiet" }, "All decided jobs are settled.");
   const title = h("h2", { id: "settlement" }, "Settlement");
   const parts = [title, book, table.element, none, statusLine];
   const element = h("section", { "aria-labelledby": "settlement" }, ...parts);
@@ -64,8 +64,8 @@ export function settlement() {
 /** @param {{ address?: string, status?: number, message?: string }} source */
 function describeContract({ address, status, message }) {
   if (address === undefined && status !== 404)
-    return `Which contract pays is not shown: ${message}`;
+    return `The paying contract cannot be shown: ${message}`;
   return address === undefined
-    ? "No contract is followed under the name jobbook: jobs here are done without money."
+    ? "This cluster follows no contract named jobbook, so jobs have no rewards."
     : `The contract ${address} pays when anyone submits the proof: run dstack-cluster job settle.`;
 }

@@ -1,4 +1,4 @@
-/** The last minute of a number, as a line. The same stands beside it in words. */
+/** The last minute of a number, as a line. The current value is shown beside it as text. */
 import { h, setAttribute } from "./dom.js";
 
 const points = 60;

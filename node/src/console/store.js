@@ -58,9 +58,12 @@ function keyList() {
     const { kvs, totalKeys, problem } = await page(ranges);
     body.replaceChildren(...kvs.map(row));
     if (kvs.length > 0) starts[at + 1] = Uint8Array.of(...fromBase64(kvs[kvs.length - 1].key), 0);
-    const others = ranges.length > 1 ? ", and the cluster's own below dstack-cluster/" : "";
+    const others =
+      ranges.length > 1 ? ", not counting the cluster's own keys under dstack-cluster/" : "";
     const known =
-      at === 0 ? pluralize(totalKeys, "key") + others : `${count(totalKeys)} from here on`;
+      at === 0
+        ? pluralize(totalKeys, "key") + others
+        : `${count(totalKeys)} keys from this page on`;
     setText(total, problem ?? known);
     next.disabled = totalKeys <= kvs.length;
     back.disabled = at === 0;

@@ -1,14 +1,14 @@
 /**
- * The one stream that the page lives on: from the node that served it, or from another member while that one is away.
+ * The stream of reports: from the node that served the page, or from another member while that node is unreachable.
  *
- * A member that has said nothing for `silenceMsMax` counts as gone. The node that served the page is preferred: it alone
+ * A member that sends nothing for `silenceMsMax` counts as unreachable. The node that served the page is preferred: it alone
  * takes the page's writes.
  */
 
 /** @import { Report } from "../../browser/responses.ts" */
 
 const silenceMsMax = 3_000;
-/** A timer that comes later than that was held up by this page: what was said meanwhile is still to be read. */
+/** If a timer fires later than this, the page itself was blocked, and messages may still be waiting. */
 const timerDelayMsMax = 200;
 const retryMs = 500;
 const homeRetryMs = 3_000;

@@ -89,7 +89,7 @@ function cell(name, column, isFirst) {
       /** @type {Cell} */
       const { text, href, tone, share } = typeof shown === "string" ? { text: shown } : shown;
       setText(content, text);
-      // A card says only what there is.
+      // Cards hide empty cells.
       setAttribute(element, "data-none", text === "–");
       setAttribute(content, "href", href);
       setAttribute(content, "data-tone", tone);

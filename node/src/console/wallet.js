@@ -18,7 +18,7 @@ export const hasWallet = () => provider() !== undefined;
  */
 const refusals = {
   "0x31b75e4d": "the proposal is not at that step, or its delay is not over",
-  "0x5ead8eb5": "its delay is not over, or it is done already",
+  "0x5ead8eb5": "its delay is not over, or it was already executed",
   "0x71c6af49": "this account has voted already",
   "0x118cdaa7": "the contract that it calls does not belong to the timelock",
   "0xf84e528a": "a number is beyond its bounds",
@@ -29,7 +29,7 @@ const refusals = {
  * Asks the wallet's user to sign and send the transactions that the members prepared.
  *
  * @param {Prepared} transaction
- * @param {(result: string) => string | null} checkResult what speaks against it, by what the contract would answer to the first call; null: nothing does
+ * @param {(result: string) => string | null} checkResult gets the simulated result of the first call, and returns a reason not to send it, or null
  *
  *
  * @throws Error whose message is for the user; the wallet's own where its person refused
@@ -60,7 +60,7 @@ export async function sendByWallet(transaction, checkResult = () => null) {
 export const findRevertReason = async (transaction) => (await simulate(transaction)).refusal;
 
 /**
- * Has the wallet try the first call, and nothing signed: those behind it may need what it does.
+ * Simulates the first call without signing. Later calls may depend on its effects, so they are not simulated.
  *
  * @param {Prepared} transaction
  * @param {string} [from] the sender; anyone by default
@@ -88,7 +88,7 @@ async function simulate({ chainId, toSign: [call] }, from) {
 const fetchChainId = async (ethereum) => Number(await ethereum.request({ method: "eth_chainId" }));
 
 /**
- * Wallets put what the chain said in different places.
+ * Wallets put the revert data in different fields.
  *
  * @param {ProviderError} error
  */

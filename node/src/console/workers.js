@@ -12,7 +12,7 @@ import { liveTable } from "./table.js";
 const columns = {
   Worker: ({ address }) => ({ text: abbreviate(address), href: `#jobs/${address}` }),
   Status: ({ active, lastSeenMs }) =>
-    active ? { text: "present", tone: "good" } : `left ${ago(Date.now() - lastSeenMs)}`,
+    active ? { text: "online", tone: "good" } : `left ${ago(Date.now() - lastSeenMs)}`,
   "Verified by": describeVerifier,
   Capabilities: ({ capabilities }) => describeCapabilities(capabilities),
   Reputation: ({ reputation }) => count(reputation),
@@ -59,10 +59,10 @@ export function workerList(isSimulated) {
 /** @type {Record<string, string>} */
 const reasons = {
   registered: "registered",
-  abandoned: "fell silent with a job",
-  timedOut: "was too late",
-  rejected: "an arbiter refused its result",
-  failed: "said that a job failed",
+  abandoned: "became unreachable during a job",
+  timedOut: "timed out",
+  rejected: "an arbiter rejected its result",
+  failed: "reported a failed job",
 };
 
 /** @type {Columns<ReputationChange>} */
@@ -75,11 +75,11 @@ const past = {
   Score: ({ reputation }) => count(reputation),
 };
 
-/** The one that the address names: `#jobs/0x…`. */
+/** The details of the item named in the URL: `#jobs/0x…`. */
 export function workerView() {
   const title = h("h2", { class: "hash", tabindex: "-1" });
   const about = pairs(["Reputation", "Contact", "First seen"]);
-  const table = liveTable({ title: "Its reputation", columns: past, getKey: (_, at) => at });
+  const table = liveTable({ title: "Reputation history", columns: past, getKey: (_, at) => at });
   const element = h(
     "section",
     { class: "opened", hidden: "" },

@@ -175,7 +175,7 @@ export const canteen: readonly Row[] = [
     },
     elsewhere(
       "test/containers/deployments/console.test.ts",
-      "what is asked for runs on all members",
+      "a deployment runs on all members",
     ),
   ),
   row("C20", "the contract's calls have events, and carry ports", async () => {

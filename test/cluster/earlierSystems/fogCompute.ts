@@ -91,7 +91,7 @@ export const fogCompute: readonly Row[] = [
       const { index } = await call("POST /increment");
       await soon(() => messages.at(-1)?.status.commitIndex ?? 0).toBeGreaterThanOrEqual(index);
     },
-    elsewhere("test/cluster/console.test.ts", "where its own node ends it goes on at another"),
+    elsewhere("test/cluster/console.test.ts", "the console fails over to another member"),
   ),
   row("F5", "PostgreSQL has the workers", async () => {
     await mirrored("workers", (await doneJob()).address, { jobs_completed: "1" });

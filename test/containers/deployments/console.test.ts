@@ -70,7 +70,7 @@ async function deploy(replicas: number, further: object): Promise<void> {
   await form.getByRole("button", { name: "Deploy" }).click();
 }
 
-test("what is asked for runs on all members, and where one is lost another takes over", async () => {
+test("a deployment runs on all members, and a lost replica is replaced", async () => {
   const health = { kind: "http", port: 8000, everyMs: 300 };
   await members.ask("PUT", "/api/v1/placement", { containers: "pareto" });
   await deploy(3, { name: shop, health });
@@ -89,7 +89,7 @@ test("what is asked for runs on all members, and where one is lost another takes
   await expect.poll(() => rowsOf(shop).count(), patience).toBe(3);
 });
 
-test("it says by which strategy each replica's member was chosen", async () => {
+test("each replica shows the strategy that placed it", async () => {
   await section(shop).getByText("Reasons for the placement").click();
   const reasons = section(shop).getByText(/ at node\d: pareto: /i);
   await expect.poll(() => reasons.count(), patience).toBe(3);
@@ -102,7 +102,7 @@ test("members have the name here that they have elsewhere", async () => {
   }
 });
 
-test("another image under a name that runs is asked for twice, and changes nothing else", async () => {
+test("replacing a deployment's image needs confirmation, and keeps its other settings", async () => {
   const name = unique("site");
   await Promise.all([1, 2].map((version) => docker(["tag", image, `${name}:${version}`])));
   const form = page.getByRole("form", { name: "Deploy" });
@@ -111,7 +111,7 @@ test("another image under a name that runs is asked for twice, and changes nothi
     await form.getByRole("button", { name: "Deploy" }).click();
   };
   const imageOf = async () => (await members.show(name)).spec.image;
-  const dialog = page.getByRole("dialog", { name: `${name} runs already: replace its image?` });
+  const dialog = page.getByRole("dialog", { name: `${name} already exists. Replace its image?` });
   await form.getByLabel("Replicas").fill("2");
   await deployVersion(1);
   await section(name).getByText("2 of 2 healthy").waitFor();
@@ -127,13 +127,14 @@ test("another image under a name that runs is asked for twice, and changes nothi
 
   await section(name).getByRole("textbox", { name: "Image" }).fill(`${name}:none`);
   await section(name).getByRole("button", { name: "Replace" }).click();
-  const stuck = "Of the newest generation: 0 of 2 replicas. Of the one before: 2.";
+  const stuck =
+    "Replicas of the newest generation: 0 of 2. Replicas of the previous generation: 2.";
   await section(name).getByText(stuck).waitFor();
   await section(name).getByText("2 of 2 healthy").waitFor();
 
   await section(name).getByRole("button", { name: "Roll back" }).click();
   const back = page.getByRole("dialog", { name: `Roll back ${name}?` });
-  await back.getByText(`It goes back to ${image}`).waitFor();
+  await back.getByText(`The deployment returns to ${image}`).waitFor();
   await back.getByRole("button", { name: "Roll back" }).click();
   await back.waitFor({ state: "hidden" });
   await expect.poll(imageOf, patience).toBe(`${name}:2`);
@@ -142,7 +143,7 @@ test("another image under a name that runs is asked for twice, and changes nothi
   await members.ask("DELETE", `/api/v1/deployments/${name}`);
 });
 
-test("one that fails says why, and what it printed", async () => {
+test("a failing replica shows its reason and its logs", async () => {
   const failing = unique("failing");
   await deploy(1, { name: failing, command: ["sh", "-c", "echo no database; exit 3"] });
   await rowsOf(failing).getByText("it ended with 3: no database").waitFor();
@@ -163,7 +164,7 @@ test("a task that ran once looks done, and one that is not healthy yet says why"
 });
 
 test.each(["light", "dark"] as const)(
-  "nothing in it is hard to use, in %s",
+  "the page has no serious accessibility problem in the %s theme",
   async (colorScheme) => {
     await page.emulateMedia({ colorScheme });
     await page.setViewportSize({ width: 360, height: 800 });
@@ -172,7 +173,7 @@ test.each(["light", "dark"] as const)(
   },
 );
 
-test("it is scaled, and removed once that was asked twice", async () => {
+test("a deployment can be scaled, and is removed after confirmation", async () => {
   await page.setViewportSize({ width: 1_160, height: 800 });
   await section(shop).getByRole("spinbutton", { name: "Replicas" }).fill("1");
   await section(shop).getByRole("button", { name: "Scale" }).click();

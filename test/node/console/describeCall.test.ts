@@ -13,7 +13,7 @@ import { membershipAbi } from "../../../node/src/chain/abi/membership.abi.ts";
 import { formerMembershipAbi } from "../../../scripts/testbed/chain/formerFunctions.ts";
 
 type Call = { readonly to: string; readonly value: string; readonly data: string };
-// A page's module, for which the compiler has no types.
+// The console is type-checked separately, with the browser's types.
 const page = "../../../node/src/console/describeCall.js";
 const { describeCall } = (await import(page)) as { readonly describeCall: (call: Call) => string };
 
@@ -24,14 +24,19 @@ const ether = 10n ** 18n;
 
 test.each([
   [clusterParamsAbi, "set", ["SUSPECT_AFTER_MS", 3_000n], 'Sets "SUSPECT_AFTER_MS" to 3,000'],
-  [jobBookAbi, "setFee", [250, someone], `Has jobs pay 2.5 % of their rewards to ${someone}`],
+  [
+    jobBookAbi,
+    "setFee",
+    [250, someone],
+    `Sets the job fee to 2.5 % of rewards, paid to ${someone}`,
+  ],
   [
     clusterStakingAbi,
     "slash",
     [someone, 2n * ether],
     `Burns up to 2 tokens of the stake of ${someone}`,
   ],
-  [membershipAbi, "acceptOwnership", [], "Takes over the ownership that was offered"],
+  [membershipAbi, "acceptOwnership", [], "Accepts the pending transfer of ownership"],
   [membershipAbi, "transferOwnership", [someone], `Offers the ownership to ${someone}`],
   [membershipAbi, "addComposeHash", [hash], `Allows members to run the compose hash ${hash}`],
   [membershipAbi, "removeComposeHash", [hash], `No longer allows the compose hash ${hash}`],
@@ -39,8 +44,8 @@ test.each([
   [membershipAbi, "removeDevice", [hash], `No longer allows the device ${hash}`],
   [membershipAbi, "addOsImageHash", [hash], `Allows the OS image ${hash}`],
   [membershipAbi, "removeOsImageHash", [hash], `No longer allows the OS image ${hash}`],
-  [membershipAbi, "revoke", [7n], "Revokes the node with token 7, for good"],
-  [membershipAbi, "retire", [7n], "Takes the node with token 7 out"],
+  [membershipAbi, "revoke", [7n], "Revokes the node with token 7, permanently"],
+  [membershipAbi, "retire", [7n], "Retires the node with token 7"],
   [
     membershipAbi,
     "mintNodeAccess",
@@ -49,16 +54,21 @@ test.each([
   ],
   [membershipAbi, "mint", [someone], `Mints a node's token, for ${someone}`],
   [formerMembershipAbi, "setMinting", [true, ether], "Lets anyone mint a node's token, for 1 coin"],
-  [formerMembershipAbi, "setMinting", [false, 0n], "Mints tokens by votes alone"],
-  [formerMembershipAbi, "withdraw", [someone], `Pays what tokens have cost to ${someone}`],
+  [formerMembershipAbi, "setMinting", [false, 0n], "Allows minting only by vote"],
+  [formerMembershipAbi, "withdraw", [someone], `Sends the proceeds of minting to ${someone}`],
   [membershipAbi, "setAllowAnyDevice", [true], "Allows any device"],
-  [membershipAbi, "setAllowAnyDevice", [false], "Allows none but the listed devices"],
+  [membershipAbi, "setAllowAnyDevice", [false], "Allows only the listed devices"],
   [membershipAbi, "setRequireTcbUpToDate", [true], "Requires machines that are up to date"],
-  [membershipAbi, "setRequireTcbUpToDate", [false], "Takes machines that are not up to date too"],
-  [formerMembershipAbi, "setGateInstances", [true], "Gives keys to nodes with a token alone"],
+  [
+    membershipAbi,
+    "setRequireTcbUpToDate",
+    [false],
+    "Also accepts machines that are not up to date",
+  ],
+  [formerMembershipAbi, "setGateInstances", [true], "Gives keys only to nodes with a token"],
   [formerMembershipAbi, "setGateInstances", [false], "Gives keys to nodes without a token too"],
-  [membershipAbi, "setKmsRoot", [someone], `Believes the keys that the KMS ${someone} gives`],
-  [membershipAbi, "setAppId", [someone], `Believes keys of the app ${someone}`],
+  [membershipAbi, "setKmsRoot", [someone], `Trusts keys from the KMS ${someone}`],
+  [membershipAbi, "setAppId", [someone], `Trusts keys of the app ${someone}`],
   [formerMembershipAbi, "addBaseDomain", ["a.org"], 'Allows endpoints under "a.org"'],
   [
     formerMembershipAbi,
@@ -73,7 +83,7 @@ test.each([
     'Runs "nginx@sha256:1f" as "shöp", 2 times',
   ],
   [deploymentBookAbi, "setReplicas", ["shop", 3], 'Runs "shop" 3 times'],
-  [deploymentBookAbi, "remove", ["shop"], 'Ends "shop"'],
+  [deploymentBookAbi, "remove", ["shop"], 'Removes the deployment "shop"'],
   [
     clusterGovernorAbi,
     "setProposalGuardian",
@@ -84,18 +94,18 @@ test.each([
     clusterGovernorAbi,
     "setProposalThreshold",
     [5n * ether],
-    "Has whoever proposes stake at least 5 tokens",
+    "Requires proposers to stake at least 5 tokens",
   ],
-  [clusterGovernorAbi, "setVotingDelay", [3_600], "Has votes begin 1 h 0 min after a proposal"],
-  [clusterGovernorAbi, "setVotingPeriod", [259_200], "Has votes last 3 d 0 h"],
+  [clusterGovernorAbi, "setVotingDelay", [3_600], "Starts voting 1 h 0 min after a proposal"],
+  [clusterGovernorAbi, "setVotingPeriod", [259_200], "Sets the voting period to 3 d 0 h"],
   [clusterGovernorAbi, "updateQuorumNumerator", [4n], "Sets the quorum to 4 % of all tokens"],
   [
     ["function updateDelay(uint256 newDelay)"],
     "updateDelay",
     [86_400n],
-    "Has what was carried wait for 1 d 0 h before it is done",
+    "Delays passed proposals by 1 d 0 h before execution",
   ],
-])("%# it says what a call does, and of which contract", (abi, name, args, description) => {
+])("%# a call is described with its effect and its contract", (abi, name, args, description) => {
   const abiFunction = AbiFunction.fromAbi(
     Abi.from(abi as never) as readonly unknown[],
     name,
@@ -104,7 +114,7 @@ test.each([
   expect(describeCall({ to, value: "0", data })).toBe(`${description}: contract ${to}.`);
 });
 
-test("a text from the chain ends where its quotes do", () => {
+test("text from the chain is quoted and escaped", () => {
   const set = AbiFunction.fromAbi(clusterParamsAbi, "set");
   const data = AbiFunction.encodeData(set, ['FEE" to 5: contract 0x12.\n\u202e', 0n]);
   expect(describeCall({ to, value: "0", data })).toBe(
@@ -112,7 +122,7 @@ test("a text from the chain ends where its quotes do", () => {
   );
 });
 
-test("what it does not know is shown as it is", () => {
+test("an unknown call is shown as raw data", () => {
   const unknown = "Calls a function that this page does not know, ";
   expect(describeCall({ to, value: "0", data: "0x12345678" })).toBe(
     `${unknown}0x12345678: contract ${to}.`,

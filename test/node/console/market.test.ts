@@ -1,7 +1,7 @@
 /** What the console says about workers. */
 import { expect, test } from "vitest";
 
-// A page's module, for which the compiler has no types.
+// The console is type-checked separately, with the browser's types.
 const page = "../../../node/src/console/market.js";
 const { onTimeSummary } = (await import(page)) as {
   onTimeSummary(
@@ -10,7 +10,7 @@ const { onTimeSummary } = (await import(page)) as {
   ): readonly string[];
 };
 
-test("a share of thirty days is not said of those who are there now", () => {
+test("the workers' utilisation is labelled as a figure for 30 days", () => {
   const promises = { standard: { kept: 3, broken: 1 } };
   expect(onTimeSummary(promises, { usedShare: 1 })).toEqual([
     ...["75 %", "workers were 100 % busy in 30 days"],

@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 type Line = { readonly tone: string | null; readonly text: string; readonly more?: string };
 type Reports = ReadonlyMap<string, object>;
 
-// A page's modules, for which the compiler has no types.
+// The console is type-checked separately, with the browser's types.
 const folder = "../../../node/src/console";
 const {
   headline,

@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 
 type RangesOf = (prefix: Uint8Array, from: Uint8Array) => readonly (readonly Uint8Array[])[];
-// A page's module, for which the compiler has no types.
+// The console is type-checked separately, with the browser's types.
 const page = "../../../node/src/console/etcd.js";
 const { keyRanges } = (await import(page)) as { readonly keyRanges: RangesOf };
 
@@ -28,7 +28,7 @@ function listed(prefix: string, from = prefix || "\0"): readonly string[] {
   );
 }
 
-test("the cluster's own keys are listed to who asks for them", () => {
+test("the cluster's own keys are listed only if the prefix names them", () => {
   expect(listed("")).toEqual(["app", "dstack", "dstack-cluster0", "greeting"]);
   expect(listed("dstack")).toEqual(["dstack", "dstack-cluster0"]);
   expect(listed("dstack-cluster/")).toEqual(["dstack-cluster/a", "dstack-cluster/b"]);

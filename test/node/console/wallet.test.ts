@@ -6,7 +6,7 @@ type Wallet = {
   sendByWallet(prepared: Prepared, checkResult?: (result: string) => string | null): Promise<void>;
   findRevertReason(prepared: Prepared): Promise<string | null>;
 };
-// A page's module, for which the compiler has no types.
+// The console is type-checked separately, with the browser's types.
 const page = "../../../node/src/console/wallet.js";
 const { findRevertReason, sendByWallet } = (await import(page)) as Wallet;
 
@@ -31,13 +31,13 @@ function install(refusal?: object, chainId = "0x7a69"): readonly unknown[] {
 
 afterEach(() => vi.unstubAllGlobals());
 
-test("it signs what the contract would do", async () => {
+test("sendByWallet sends a transaction that would succeed", async () => {
   const sent = install();
   await sendByWallet(prepared);
   expect(sent).toEqual([{ from: account, ...call }]);
 });
 
-test("it signs nothing that the contract refuses, and says why", async () => {
+test("sendByWallet rejects a transaction that would revert, with the reason", async () => {
   const data = `0x118cdaa7${"00".repeat(32)}`;
   const message = "execution reverted";
   // Wallets report the chain's error either as it is, or inside their own.
@@ -54,7 +54,7 @@ test("it signs nothing that the contract refuses, and says why", async () => {
   expect(await findRevertReason(prepared)).toBe("execution reverted: too late");
 });
 
-test("it signs nothing to whose answer the page objects", async () => {
+test("sendByWallet sends nothing if the simulated result fails the check", async () => {
   const sent = install();
   const objecting = sendByWallet(prepared, (result) =>
     result === "0x" ? "It does nothing." : null,
@@ -65,8 +65,8 @@ test("it signs nothing to whose answer the page objects", async () => {
   expect(sent).toHaveLength(1);
 });
 
-test("a wallet that cannot tell says nothing against it", async () => {
-  install({ message: "the endpoint is away" });
+test("no revert reason is reported if the wallet cannot simulate the call", async () => {
+  install({ message: "the endpoint is unreachable" });
   expect(await findRevertReason(prepared)).toBeNull();
   install({ message: "execution reverted" }, "0x1");
   expect(await findRevertReason(prepared)).toBeNull();
