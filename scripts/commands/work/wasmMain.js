@@ -16,6 +16,8 @@ import {
   WASI,
 } from "@bjorn3/browser_wasi_shim";
 
+/** @import { Inode } from "@bjorn3/browser_wasi_shim" */
+
 const [folder = "", outputFolder = "", worker = ""] = process.argv.slice(2);
 // Without its worker, nobody would bound this process. A running module blocks this thread, so another one looks.
 const end = `process.ppid === ${Number(worker)} || process.kill(process.pid, "SIGKILL")`;
@@ -25,12 +27,17 @@ const { args, env, outputMax } = JSON.parse(await readFile(join(folder, "task.js
 const loaded = new Map();
 const inputs = await entriesOf(join(folder, "inputs"));
 
+/**
+ * @param {string} path
+ * @returns {Promise<Map<string, Inode>>}
+ */
 async function entriesOf(path) {
   const found = new Map();
   for (const name of await readdir(path)) found.set(name, await entryAt(join(path, name)));
   return found;
 }
 
+/** @param {string} path */
 async function entryAt(path) {
   const stats = await stat(path, { bigint: true });
   if (stats.isDirectory()) return new Directory(await entriesOf(path));
@@ -39,6 +46,7 @@ async function entryAt(path) {
   return loaded.get(stats.ino);
 }
 
+/** @type {Map<string, Inode>} */
 const output = new Map();
 const files = [
   new OpenFile(new File([])),
@@ -49,12 +57,14 @@ const files = [
 ];
 const wasi = new WASI(["module", ...args], env, files, { debug: false });
 // No prototypes: a module could import inherited functions, such as `constructor.constructor`, which evaluates text.
-const imports = {
-  __proto__: null,
+const imports = Object.assign(Object.create(null), {
   wasi_snapshot_preview1: { __proto__: null, ...wasi.wasiImport },
-};
+});
 const module = await WebAssembly.compile(await readFile(join(folder, "module.wasm")));
-process.exitCode = wasi.start(await WebAssembly.instantiate(module, imports));
+const instance = await WebAssembly.instantiate(module, imports);
+process.exitCode = wasi.start(
+  /** @type {Parameters<WASI["start"]>[0]} */ (/** @type {unknown} */ (instance)),
+);
 
 // Checked before any file is written: a module can give one file a million names.
 const entries = [...output];
@@ -66,8 +76,10 @@ for (const [path, entry] of entries) {
     throw new Error(`/output has too many entries: expected at most ${outputMax.entries}`);
   }
 }
-const results = entries.filter(([, entry]) => entry instanceof File);
-const byteCount = results.reduce((sum, [, { data }]) => sum + data.length, 0);
+const results = entries.flatMap(([path, entry]) =>
+  entry instanceof File ? [{ path, data: entry.data }] : [],
+);
+const byteCount = results.reduce((sum, { data }) => sum + data.length, 0);
 if (results.length > outputMax.files || byteCount > outputMax.bytes) {
   const most = `${outputMax.files} files and ${outputMax.bytes} bytes`;
   throw new Error(
@@ -75,11 +87,11 @@ if (results.length > outputMax.files || byteCount > outputMax.bytes) {
   );
 }
 const withResults = new Set();
-for (const [path] of results) {
+for (const { path } of results) {
   for (let up = dirname(path); up !== "." && !withResults.has(up); up = dirname(up))
     withResults.add(up);
 }
 // A folder's name is shorter than those below it, so each is made before its children.
 for (const path of [...withResults].sort((a, b) => a.length - b.length))
   await mkdir(join(outputFolder, path));
-for (const [path, { data }] of results) await writeFile(join(outputFolder, path), data);
+for (const { path, data } of results) await writeFile(join(outputFolder, path), data);
