@@ -40,7 +40,6 @@ export const readText = async (path) => (await call("GET", `api/v1/${path}`)).te
  * @param {object} [body] sent as JSON, if given
  * @returns {Promise<Body>}
  *
- *
  */
 export async function change(method, path, body) {
   const text = await (await call(method, path, body)).text();

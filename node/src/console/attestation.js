@@ -17,7 +17,6 @@ export const simulatedNote =
  * @param {Report} report
  * @param {Reports} reports each member's own report (memberReports.js)
  * @returns {Verdict} `attested` has the quote's measurements, or is null
- *
  */
 export function summarizeAttestation(wallet, report, reports) {
   const verdicts = collectVerdicts(wallet, report, reports);

@@ -18,7 +18,6 @@ const example =
  * `onChange`: called once the request was sent.
  *
  * @param {DeploymentActions} actions
- *
  */
 export function deployForm({ confirm, onChange }) {
   const image = h("input", { required: true, spellcheck: "false", placeholder: "nginx:1.29" });

@@ -37,7 +37,6 @@ const columns = {
  * @param {string} name
  * @param {DeploymentActions} actions
  * @returns {Component<{ deployment: Deployment, mayChange: boolean }>}
- *
  */
 export function deploymentView(name, { confirm, onChange }) {
   const state = h("span", { class: "badge" });

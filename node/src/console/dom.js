@@ -69,7 +69,6 @@ export function setText(element, text) {
  * @param {(item: Item, index: number) => unknown} getKey
  * @param {(item: Item) => Component<Item, Element>} make called once for each key: gives `{ element, update(item) }`
  * @returns {(items: readonly Item[]) => void}
- *
  */
 export function syncList(parent, getKey, make) {
   /** @type {Map<unknown, Component<Item, Element>>} */

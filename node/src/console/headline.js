@@ -19,7 +19,6 @@ import { memberName } from "./names.js";
  * @param {Report} report
  * @param {Reports} reports each member's own report (memberReports.js)
  * @returns {Headline} `more` may change from second to second
- *
  */
 export function headline(report, reports) {
   const { status, health, members } = report;

@@ -22,7 +22,6 @@ const pagesMax = 5;
  * @param {number} revision the store's revision when it was read
  * @returns {Promise<Version[]>}
  *
- *
  */
 export async function fetchHistory(key, stored, revision) {
   const past = [stored];

@@ -11,7 +11,6 @@ const pollIntervalMs = 3_000;
  * `hasChanged`: called once a second; if it returns true, the page refreshes at once.
  *
  * @param {{ title: string, parts: readonly Node[], refresh(): Promise<void>, hasChanged?: (isVisible: boolean) => boolean }} options
- *
  */
 export function livePage({ title, parts, refresh, hasChanged = () => false }) {
   const problem = h("p", { class: "problem", role: "status" });

@@ -8,7 +8,6 @@ const timeoutMs = 1_500;
 /**
  * @param {() => readonly Member[]} membersNow whom to ask
  * @returns {Reports} by wallet, the report that the member gave; null: it does not answer this browser
- *
  */
 export function pollMembers(membersNow) {
   /** @type {Map<string, Report | null>} */

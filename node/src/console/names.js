@@ -18,7 +18,6 @@ const lists = new Intl.ListFormat("en-GB");
  *
  * @param {Report} report
  * @returns {Report} the report with a name for each member, and the members sorted by name
- *
  */
 export function withNames(report) {
   if (report.members === null) return report;

@@ -111,7 +111,6 @@ export function proposalView({ id, description, descriptionHash, isCut, proposer
  * @param {Proposal} proposal
  * @param {number} now seconds since the Unix epoch
  * @param {string | null} refusal why the contract would refuse to execute it; null if no reason is known
- *
  */
 function describeState({ phase, startsAt, endsAt, readyAt, votes, quorum }, now, refusal) {
   /** @param {number | null} then */

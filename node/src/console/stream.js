@@ -18,7 +18,6 @@ const homeRetryMs = 3_000;
  * `onUnreachable`: called once no member answers.
  *
  * @param {{ onReport(report: Report, origin: string): void, onUnreachable(): void }} listeners
- *
  */
 export function follow({ onReport, onUnreachable }) {
   const home = location.origin;

@@ -66,7 +66,6 @@ export const findRevertReason = async (transaction) => (await simulate(transacti
  * @param {string} [from] the sender; anyone by default
  * @returns {Promise<{ refusal: string | null, result?: string }>} what the contract would answer, or why it would refuse; neither where the wallet cannot tell
  *
- *
  */
 async function simulate({ chainId, toSign: [call] }, from) {
   const ethereum = provider();
