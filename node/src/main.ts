@@ -22,8 +22,8 @@ async function main(): Promise<void> {
   const { describe } = await import("./errors.ts");
   const { serviceAtWork } = await import("./runtime/hosting/serviceHost.ts");
   const { readFiles } = await import("./files.ts");
-  const { exitBadConfiguration, startNode } = await import("./compose.ts");
-  const { loadServices } = await import("./parts/services.ts");
+  const { exitBadConfiguration, startNode } = await import("./startNode.ts");
+  const { loadServices } = await import("./startup/services.ts");
   const read = readConfig(process.env, process.argv.slice(2));
   const logDir = read.ok ? read.config.logDir : null;
   const copy = logDir ? (await import("./telemetry/logFile.ts")).logFileIn(logDir) : undefined;
@@ -81,7 +81,7 @@ async function complain(text: string): Promise<void> {
 }
 
 main().catch(async (error: unknown) => {
-  const { endingOf } = await import("./compose.ts");
+  const { endingOf } = await import("./startNode.ts");
   const { exitCode, why } = endingOf(error);
   await complain(why);
   process.exit(exitCode);

@@ -1,8 +1,8 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { exitBadConfiguration } from "../../node/src/compose.ts";
 import { exitInvariant } from "../../node/src/runtime/perform.ts";
+import { exitBadConfiguration } from "../../node/src/startNode.ts";
 
 const read = (name: string) =>
   readFileSync(join(import.meta.dirname, "../../compose", name), "utf8");

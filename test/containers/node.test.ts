@@ -52,7 +52,7 @@ test("it takes the service that the guide builds, as one file more", async () =>
     .withCommand(["sleep", "600"])
     .start();
   started.push(container);
-  const load = `import("/app/node/src/parts/services.js")
+  const load = `import("/app/node/src/startup/services.js")
     .then(({ loadServices }) => loadServices(["/app/services/toggles.ts"]))
     .then((services) => console.log(services.at(-1).calls.length))`;
   const { output } = await container.exec(["node", "--eval", load]);

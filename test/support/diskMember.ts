@@ -1,18 +1,18 @@
 /** A member's state on a real data directory, without consensus: every entry is committed at once. */
 import { expect } from "vitest";
-import { create } from "../../node/src/commands/etcd/message.ts";
-import { putRequest } from "../../node/src/commands/etcd/schema.ts";
-import { transactionOf } from "../../node/src/commands/etcd/singlePut.ts";
-import { encode } from "../../node/src/commands/etcd/wire.ts";
-import { encodeRequest } from "../../node/src/commands/request.ts";
-import {
-  createStateMachine,
-  type StateMachineOptions,
-} from "../../node/src/commands/stateMachine.ts";
 import { emptyFrontier, extend } from "../../node/src/consensus/checkpoints/merkle.ts";
 import { type Entry, makeEntry } from "../../node/src/consensus/state/entry.ts";
 import { origin } from "../../node/src/consensus/state/log.ts";
 import { type Captured, createCapturer } from "../../node/src/runtime/state/captures.ts";
+import { create } from "../../node/src/stateMachine/etcd/message.ts";
+import { putRequest } from "../../node/src/stateMachine/etcd/schema.ts";
+import { transactionOf } from "../../node/src/stateMachine/etcd/singlePut.ts";
+import { encode } from "../../node/src/stateMachine/etcd/wire.ts";
+import { encodeRequest } from "../../node/src/stateMachine/request.ts";
+import {
+  createStateMachine,
+  type StateMachineOptions,
+} from "../../node/src/stateMachine/stateMachine.ts";
 import { sha256Chain, sha256Tree } from "../../node/src/storage/digest.ts";
 import { bytesOf } from "../../node/src/store/bytes.ts";
 import type { Steps } from "../../node/src/store/steps.ts";

@@ -1,8 +1,5 @@
 /** A store with one member, which commits every request at once. */
 
-import { lookupIn, type Outside, withOutside } from "../../node/src/commands/etcd/rights.ts";
-import { encodeRequest } from "../../node/src/commands/request.ts";
-import { createStateMachine } from "../../node/src/commands/stateMachine.ts";
 import { term } from "../../node/src/consensus/state/ids.ts";
 import type { AnyService } from "../../node/src/framework/anyService.ts";
 import { type Host, handlersOf } from "../../node/src/framework/command.ts";
@@ -11,6 +8,9 @@ import type { StoreAccess } from "../../node/src/runtime/service.ts";
 import { sizeOf } from "../../node/src/runtime/state/replicated.ts";
 import { aliases } from "../../node/src/services/aliases.ts";
 import { services } from "../../node/src/services/registry.ts";
+import { lookupIn, type Outside, withOutside } from "../../node/src/stateMachine/etcd/rights.ts";
+import { encodeRequest } from "../../node/src/stateMachine/request.ts";
+import { createStateMachine } from "../../node/src/stateMachine/stateMachine.ts";
 import { finish } from "../../node/src/store/steps.ts";
 import { storeOptions } from "./raising.ts";
 

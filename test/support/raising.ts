@@ -1,13 +1,13 @@
 /** Commands in the form in which a leader adds them to the log. */
 
-import { raiseRequest, withStateHash } from "../../node/src/commands/clusterVersion.ts";
-import { create } from "../../node/src/commands/etcd/message.ts";
-import { putRequest } from "../../node/src/commands/etcd/schema.ts";
-import { transactionOf } from "../../node/src/commands/etcd/singlePut.ts";
-import { encode } from "../../node/src/commands/etcd/wire.ts";
-import { encodeIncrement, encodeRequest } from "../../node/src/commands/request.ts";
-import { createStateMachine, type Proposed } from "../../node/src/commands/stateMachine.ts";
 import { type Term, term } from "../../node/src/consensus/state/ids.ts";
+import { raiseRequest, withStateHash } from "../../node/src/stateMachine/clusterVersion.ts";
+import { create } from "../../node/src/stateMachine/etcd/message.ts";
+import { putRequest } from "../../node/src/stateMachine/etcd/schema.ts";
+import { transactionOf } from "../../node/src/stateMachine/etcd/singlePut.ts";
+import { encode } from "../../node/src/stateMachine/etcd/wire.ts";
+import { encodeIncrement, encodeRequest } from "../../node/src/stateMachine/request.ts";
+import { createStateMachine, type Proposed } from "../../node/src/stateMachine/stateMachine.ts";
 import { makeSalt, sha256Bytes } from "../../node/src/storage/digest.ts";
 import { bytesOf } from "../../node/src/store/bytes.ts";
 

@@ -4,8 +4,9 @@
  * Memory holds keys, hashes, small values and the services' tables. The memory quota counts one copy of them. There is a
  * second copy while a snapshot from another member is read, and the garbage collector needs room beside both.
  */
-import { storeShareOfHeap } from "../commands/limits.ts";
+
 import { ClusterError } from "../errors.ts";
+import { storeShareOfHeap } from "../stateMachine/limits.ts";
 import type { Config } from "./config.ts";
 import { formatMebibytes, mebibyte } from "./sizes.ts";
 

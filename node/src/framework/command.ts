@@ -6,11 +6,11 @@
  * effect is about to send. The result is the answer: three digits of HTTP status, then the body. A refusal is a result
  * as well. So it waits until the state it was judged on is committed, and is kept under the idempotency key.
  */
-import { EtcdError } from "../commands/etcd/errors.ts";
-import type { Handler, Handlers } from "../commands/handlers.ts";
-import { entryBytesMax } from "../commands/limits.ts";
-import type { Request } from "../commands/request.ts";
-import type { Transaction } from "../commands/transaction.ts";
+import { EtcdError } from "../stateMachine/etcd/errors.ts";
+import type { Handler, Handlers } from "../stateMachine/handlers.ts";
+import { entryBytesMax } from "../stateMachine/limits.ts";
+import type { Request } from "../stateMachine/request.ts";
+import type { Transaction } from "../stateMachine/transaction.ts";
 import { bytesOf, type Interval, only, startingWith } from "../store/bytes.ts";
 import { fromUtf8, toUtf8 } from "../store/utf8.ts";
 import { type Alias, commandsOf, type FindCommand, readInAnyCase } from "./alias.ts";

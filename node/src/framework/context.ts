@@ -1,5 +1,5 @@
 /** The context of a command: its place in the log, the service's own tables, and ways to start timers and effects. */
-import type { Place } from "../commands/transaction.ts";
+import type { Place } from "../stateMachine/transaction.ts";
 import { type Bytes, bytesOf, only } from "../store/bytes.ts";
 import type { AnyService } from "./anyService.ts";
 import type { Draft } from "./draft.ts";

@@ -2,9 +2,9 @@
  * What a service's code reads and writes: the store, overlaid with what the code has written so far. The store gets
  * these writes only once the code has ended. So the code may be cut off anywhere, and the store stays whole.
  */
-import { EtcdError } from "../commands/etcd/errors.ts";
-import { entryBytesMax } from "../commands/limits.ts";
-import type { Transaction } from "../commands/transaction.ts";
+import { EtcdError } from "../stateMachine/etcd/errors.ts";
+import { entryBytesMax } from "../stateMachine/limits.ts";
+import type { Transaction } from "../stateMachine/transaction.ts";
 import { after, type Bytes, type Interval, only } from "../store/bytes.ts";
 import { emptyRuns, find, insert, type SortedRuns, visitFrom } from "../store/sortedRuns.ts";
 import { roomOf, type SpaceName } from "../store/writes.ts";

@@ -1,11 +1,12 @@
 /** Channels to other members: which ones this node needs, and the handling of their messages. */
-import { decodeRequest } from "../commands/request.ts";
+
 import type { Message, NoConfidence, Removal } from "../consensus/message.ts";
 import { confirmedReadIndex } from "../consensus/replication/reads.ts";
 import type { Boot, BootKey, MemberId } from "../consensus/state/ids.ts";
 import { membersInPlay, type Replica } from "../consensus/state/replica.ts";
 import { memberOf } from "../consensus/state/roster.ts";
 import { describe, reasonOf } from "../errors.ts";
+import { decodeRequest } from "../stateMachine/request.ts";
 import { trackAttesting } from "./attesting.ts";
 import { CallError, type Calls } from "./calls/calls.ts";
 import { type CommandBudget, createCommandBudget } from "./calls/commandBudget.ts";

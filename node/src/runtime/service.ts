@@ -1,12 +1,12 @@
 /** A node's interface for clients. The HTTP adapter serves it; tests call it directly. */
 
-import type { Lookup } from "../commands/etcd/rights.ts";
-import type { Usage } from "../commands/quota.ts";
-import type { Request } from "../commands/request.ts";
 import type { SignedCheckpoint } from "../consensus/checkpoints/checkpoint.ts";
 import type { BootKey, MemberId, Term } from "../consensus/state/ids.ts";
 import type { AnyService } from "../framework/anyService.ts";
 import type { ReadPoint } from "../framework/service.ts";
+import type { Lookup } from "../stateMachine/etcd/rights.ts";
+import type { Usage } from "../stateMachine/quota.ts";
+import type { Request } from "../stateMachine/request.ts";
 import type { Bytes } from "../store/bytes.ts";
 import type { Listing } from "../store/snapshot.ts";
 import type { Moment, Store } from "../store/store.ts";

@@ -3,9 +3,9 @@
  * this uses the one-shot `hash`.
  */
 import { hash as hashOf, randomFillSync } from "node:crypto";
-import type { MakeSalt } from "../commands/transaction.ts";
 import type { TreeHash } from "../consensus/checkpoints/merkle.ts";
 import { type Hash, hash } from "../consensus/state/ids.ts";
+import type { MakeSalt } from "../stateMachine/transaction.ts";
 import { bytesOf } from "../store/bytes.ts";
 import type { Sha256 } from "../store/stateTree.ts";
 import { saltBytes } from "../store/writes.ts";

@@ -1,13 +1,13 @@
 /** Metrics about the node's part in the cluster, and about its calls in progress. */
 
-import { clusterVersionIn } from "../commands/clusterVersion.ts";
-import { alarmedIn } from "../commands/etcd/alarms.ts";
 import { findBlockingDisks } from "../consensus/leadership/damagedDisks.ts";
 import { largestOffsetMs } from "../runtime/clock/clusterClock.ts";
 import type { NodeState } from "../runtime/nodeState.ts";
 import { attestedCounts } from "../runtime/report/memberReport.ts";
 import { findDiskProblem, hasLeader, healthOf, statusOf } from "../runtime/report/report.ts";
 import type { NodeStatus } from "../runtime/service.ts";
+import { clusterVersionIn } from "../stateMachine/clusterVersion.ts";
+import { alarmedIn } from "../stateMachine/etcd/alarms.ts";
 import type { Metrics } from "./metrics.ts";
 
 /** The number of calls of one kind in progress, and the maximum. */

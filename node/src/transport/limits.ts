@@ -1,4 +1,4 @@
-import { commandBytesMax, entryBytesMax } from "../commands/limits.ts";
+import { commandBytesMax, entryBytesMax } from "../stateMachine/limits.ts";
 
 /** Bounds on what peers and strangers may cost. Tests can override each of them. */
 export type Limits = {

@@ -8,8 +8,8 @@
  */
 import type { Server, Socket } from "node:net";
 import { setTimeout as pause } from "node:timers/promises";
-import { EtcdError } from "../../../node/src/commands/etcd/errors.ts";
-import { ownApp, ownAppPrefix } from "../../../node/src/commands/etcd/rights.ts";
+import { EtcdError } from "../../../node/src/stateMachine/etcd/errors.ts";
+import { ownApp, ownAppPrefix } from "../../../node/src/stateMachine/etcd/rights.ts";
 import { admit } from "../../lib/admit.ts";
 import { reasonOf } from "../../lib/failure.ts";
 import { post } from "../../lib/post.ts";

@@ -1,5 +1,5 @@
 /** Reads a store's users and roles as the list of calls that would create them. */
-import { provesItself } from "../../../node/src/commands/etcd/rights.ts";
+import { provesItself } from "../../../node/src/stateMachine/etcd/rights.ts";
 import type { Cluster } from "./cluster.ts";
 import { nameOf } from "./keys.ts";
 

@@ -3,8 +3,8 @@
  * compared by their hashes, and read once more for the copy.
  */
 import { createHash, type Hash, hash } from "node:crypto";
-import { errors } from "../../../node/src/commands/etcd/errors.ts";
 import { services } from "../../../node/src/services/registry.ts";
+import { errors } from "../../../node/src/stateMachine/etcd/errors.ts";
 import { reasonOf } from "../../lib/failure.ts";
 import type { Etcd } from "../store/etcd.ts";
 import type { Saved, SavedKeys } from "../store/file.ts";

@@ -7,8 +7,11 @@
  */
 import { existsSync, readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { type CommandEntry, createStateMachine } from "../../../node/src/commands/stateMachine.ts";
 import type { Entry } from "../../../node/src/consensus/state/entry.ts";
+import {
+  type CommandEntry,
+  createStateMachine,
+} from "../../../node/src/stateMachine/stateMachine.ts";
 import { readDamageId } from "../../../node/src/storage/damageMark.ts";
 import { makeSalt, sha256Bytes, sha256Chain } from "../../../node/src/storage/digest.ts";
 import { StorageError } from "../../../node/src/storage/faults.ts";

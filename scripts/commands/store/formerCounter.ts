@@ -4,9 +4,9 @@
  * The same increments are made again, in their order. So each key gets the answer that it had, and a client that repeats
  * a call from before is not counted twice.
  */
-import { byMax, counterKey, isIncrement } from "../../../node/src/commands/counter.ts";
-import { readFormerState, windowEntries } from "../../../node/src/commands/former.ts";
-import { decodeRequest } from "../../../node/src/commands/request.ts";
+import { byMax, counterKey, isIncrement } from "../../../node/src/stateMachine/counter.ts";
+import { readFormerState, windowEntries } from "../../../node/src/stateMachine/former.ts";
+import { decodeRequest } from "../../../node/src/stateMachine/request.ts";
 import type { FormerEntry } from "../../../node/src/storage/firstRelease.ts";
 import type { Etcd } from "./etcd.ts";
 import { base64 } from "./file.ts";

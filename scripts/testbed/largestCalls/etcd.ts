@@ -1,12 +1,13 @@
 /** The largest calls of etcd's API, by gRPC and by JSON: all methods that the node itself knows. */
-import type { Message } from "../../../node/src/commands/etcd/message.ts";
-import { encode } from "../../../node/src/commands/etcd/wire.ts";
-import { commandBytesMax } from "../../../node/src/commands/limits.ts";
+
 import { calls } from "../../../node/src/http/etcd/api.ts";
 import { paths } from "../../../node/src/http/etcd/gateway.ts";
 import { toJson } from "../../../node/src/http/etcd/json.ts";
 import { requestBytesMax } from "../../../node/src/http/etcd/messages.ts";
 import { streams } from "../../../node/src/http/etcd/streams.ts";
+import type { Message } from "../../../node/src/stateMachine/etcd/message.ts";
+import { encode } from "../../../node/src/stateMachine/etcd/wire.ts";
+import { commandBytesMax } from "../../../node/src/stateMachine/limits.ts";
 import type { LargeCall } from "./call.ts";
 import { hostileTexts } from "./hostileJson.ts";
 import { largestMessages } from "./largestMessages.ts";

@@ -2,8 +2,8 @@
  * The largest messages of etcd's API, from the tables of their fields. A new method is included as soon as its messages
  * are described.
  */
-import type { Field, Message } from "../../../node/src/commands/etcd/message.ts";
-import { encode } from "../../../node/src/commands/etcd/wire.ts";
+import type { Field, Message } from "../../../node/src/stateMachine/etcd/message.ts";
+import { encode } from "../../../node/src/stateMachine/etcd/wire.ts";
 import { bytesOf } from "../../../node/src/store/bytes.ts";
 
 export type LargeMessage = {

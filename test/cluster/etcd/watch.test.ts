@@ -1,12 +1,12 @@
 import { expect, test } from "vitest";
-import { create } from "../../../node/src/commands/etcd/message.ts";
+import { create } from "../../../node/src/stateMachine/etcd/message.ts";
 import {
   compare,
   putRequest,
   requestOp,
   txnRequest,
   txnResponse,
-} from "../../../node/src/commands/etcd/schema.ts";
+} from "../../../node/src/stateMachine/etcd/schema.ts";
 import { bytesOf } from "../../../node/src/store/bytes.ts";
 import { firstRevision } from "../../../node/src/store/keyspace.ts";
 import { ask } from "../../../scripts/commands/chaos/clients/etcd.ts";

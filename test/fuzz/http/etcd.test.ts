@@ -7,11 +7,11 @@ import {
 } from "node:http2";
 import fc from "fast-check";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { create } from "../../../node/src/commands/etcd/message.ts";
-import { watchRequest } from "../../../node/src/commands/etcd/schema.ts";
-import { encode } from "../../../node/src/commands/etcd/wire.ts";
 import { calls } from "../../../node/src/http/etcd/api.ts";
 import { streams } from "../../../node/src/http/etcd/streams.ts";
+import { create } from "../../../node/src/stateMachine/etcd/message.ts";
+import { watchRequest } from "../../../node/src/stateMachine/etcd/schema.ts";
+import { encode } from "../../../node/src/stateMachine/etcd/wire.ts";
 import { loneStore } from "../../support/loneStore.ts";
 import { harm, harms } from "../support/harm.ts";
 import { runs } from "../support/runs.ts";

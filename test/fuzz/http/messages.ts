@@ -1,6 +1,6 @@
 /** Random messages of etcd's API, generated from their own schema. */
 import fc from "fast-check";
-import type { Field, Message } from "../../../node/src/commands/etcd/message.ts";
+import type { Field, Message } from "../../../node/src/stateMachine/etcd/message.ts";
 
 const keys = fc.constantFrom("", "a", "b", "a/7", "\0", "\xff");
 

@@ -5,19 +5,19 @@ import { connect as connectSocket, createServer } from "node:net";
 import { text } from "node:stream/consumers";
 import fc from "fast-check";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
-import { create, type ValueOf } from "../../../node/src/commands/etcd/message.ts";
-import {
-  putRequest,
-  watchCreateRequest,
-  watchRequest,
-  watchResponse,
-} from "../../../node/src/commands/etcd/schema.ts";
-import { decode, encode } from "../../../node/src/commands/etcd/wire.ts";
 import { calls } from "../../../node/src/http/etcd/api.ts";
 import { paths } from "../../../node/src/http/etcd/gateway.ts";
 import { toJson } from "../../../node/src/http/etcd/json.ts";
 import { streams } from "../../../node/src/http/etcd/streams.ts";
 import { httpLimits } from "../../../node/src/http/server.ts";
+import { create, type ValueOf } from "../../../node/src/stateMachine/etcd/message.ts";
+import {
+  putRequest,
+  watchCreateRequest,
+  watchRequest,
+  watchResponse,
+} from "../../../node/src/stateMachine/etcd/schema.ts";
+import { decode, encode } from "../../../node/src/stateMachine/etcd/wire.ts";
 import { bytesOf } from "../../../node/src/store/bytes.ts";
 import { loneStore } from "../../support/loneStore.ts";
 import { change, changes, harm, harms } from "../support/harm.ts";

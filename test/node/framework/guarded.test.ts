@@ -1,15 +1,4 @@
 import { expect, test } from "vitest";
-import { create } from "../../../node/src/commands/etcd/message.ts";
-import {
-  deleteRangeRequest,
-  putRequest,
-  type RequestOp,
-  requestOp,
-  txnRequest,
-} from "../../../node/src/commands/etcd/schema.ts";
-import { encode } from "../../../node/src/commands/etcd/wire.ts";
-import { encodeRequest } from "../../../node/src/commands/request.ts";
-import { createStateMachine } from "../../../node/src/commands/stateMachine.ts";
 import { term } from "../../../node/src/consensus/state/ids.ts";
 import {
   callOf,
@@ -18,6 +7,17 @@ import {
   requestFor,
 } from "../../../node/src/framework/command.ts";
 import { service, table, z } from "../../../node/src/framework/service.ts";
+import { create } from "../../../node/src/stateMachine/etcd/message.ts";
+import {
+  deleteRangeRequest,
+  putRequest,
+  type RequestOp,
+  requestOp,
+  txnRequest,
+} from "../../../node/src/stateMachine/etcd/schema.ts";
+import { encode } from "../../../node/src/stateMachine/etcd/wire.ts";
+import { encodeRequest } from "../../../node/src/stateMachine/request.ts";
+import { createStateMachine } from "../../../node/src/stateMachine/stateMachine.ts";
 import { bytesOf } from "../../../node/src/store/bytes.ts";
 import { storeOptions } from "../../support/raising.ts";
 

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { enabledKey, rightsOf } from "../../../node/src/commands/etcd/rights.ts";
 import { requireCall } from "../../../node/src/framework/rights.ts";
+import { enabledKey, rightsOf } from "../../../node/src/stateMachine/etcd/rights.ts";
 import { bytesOf } from "../../../node/src/store/bytes.ts";
 
 test("with permissions on, strangers may call what is open, and nothing else", () => {

@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
-import { encodeRequest } from "../../../node/src/commands/request.ts";
-import { createStateMachine } from "../../../node/src/commands/stateMachine.ts";
 import { term } from "../../../node/src/consensus/state/ids.ts";
 import { callOf, handlersOf, requestFor } from "../../../node/src/framework/command.ts";
 import { service, table, z } from "../../../node/src/framework/service.ts";
+import { encodeRequest } from "../../../node/src/stateMachine/request.ts";
+import { createStateMachine } from "../../../node/src/stateMachine/stateMachine.ts";
 import { inMemory } from "../../../node/src/testing/inMemory.ts";
 import { storeOptions } from "../../support/raising.ts";
 import { auctionWith } from "./auction.ts";

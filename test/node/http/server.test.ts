@@ -1,9 +1,9 @@
 import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import type { Server } from "node:http";
 import { expect, test } from "vitest";
-import { commandBytesMax } from "../../../node/src/commands/limits.ts";
 import { service } from "../../../node/src/framework/service.ts";
 import { httpLimits } from "../../../node/src/http/server.ts";
+import { commandBytesMax } from "../../../node/src/stateMachine/limits.ts";
 import { loneStore } from "../../support/loneStore.ts";
 import { held, host, increment, json, nextAnswer, start, untilClosed } from "./wire.ts";
 

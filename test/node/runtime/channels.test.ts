@@ -1,7 +1,6 @@
 /** The core takes a member's vote at its word, so the runtime lets through only votes that the member has signed. */
 import { setImmediate as turn } from "node:timers/promises";
 import { describe, expect, test, vi } from "vitest";
-import { commandBytesMax } from "../../../node/src/commands/limits.ts";
 import type { NoConfidence, Removal } from "../../../node/src/consensus/message.ts";
 import { type MemberId, mandate, term } from "../../../node/src/consensus/state/ids.ts";
 import { type Calls, createCalls } from "../../../node/src/runtime/calls/calls.ts";
@@ -9,6 +8,7 @@ import { peerEventsFor } from "../../../node/src/runtime/channels.ts";
 import type { MemberOptions } from "../../../node/src/runtime/member.ts";
 import type { Peers } from "../../../node/src/runtime/ports.ts";
 import type { Runner } from "../../../node/src/runtime/runner.ts";
+import { commandBytesMax } from "../../../node/src/stateMachine/limits.ts";
 import { recordingCount, recordingLog } from "../../support/recorders.ts";
 import { a, b, c, d } from "../consensus/boots.ts";
 import { serving } from "../consensus/protocol/cluster.ts";

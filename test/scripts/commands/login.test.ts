@@ -2,7 +2,7 @@
 import { createServer } from "node:http";
 import { createServer as createSecure } from "node:https";
 import { expect, test } from "vitest";
-import { loginMessage } from "../../../node/src/http/signIn/login.ts";
+import { loginMessage } from "../../../node/src/http/auth/login.ts";
 import { createTlsIdentity } from "../../../node/src/transport/identity.ts";
 import { main } from "../../../scripts/commands/login.ts";
 import { post } from "../../../scripts/lib/post.ts";

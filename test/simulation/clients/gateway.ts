@@ -1,9 +1,10 @@
 /** How a member serves a client's call: itself if it leads, otherwise through its leader. */
-import { encodeIncrement } from "../../../node/src/commands/request.ts";
+
 import {
   confirmedReadIndex,
   termToConfirm,
 } from "../../../node/src/consensus/replication/reads.ts";
+import { encodeIncrement } from "../../../node/src/stateMachine/request.ts";
 import type { CounterInput } from "../../../scripts/commands/chaos/judge/counterModel.ts";
 import type { CallAnswer } from "../process/calls.ts";
 import type { Process } from "../process/process.ts";

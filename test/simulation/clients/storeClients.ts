@@ -3,15 +3,15 @@
  * member if theirs is gone.
  */
 
-import { create, type Message } from "../../../node/src/commands/etcd/message.ts";
-import type { Reading } from "../../../node/src/commands/etcd/range.ts";
-import { everything } from "../../../node/src/commands/etcd/rights.ts";
-import * as schema from "../../../node/src/commands/etcd/schema.ts";
-import type { EtcdCommand } from "../../../node/src/commands/etcd/storeHandlers.ts";
-import { readingHands, txn } from "../../../node/src/commands/etcd/txn.ts";
-import { decode, encode } from "../../../node/src/commands/etcd/wire.ts";
-import { encodeRequest } from "../../../node/src/commands/request.ts";
 import { eventsFor } from "../../../node/src/http/etcd/watchEvents.ts";
+import { create, type Message } from "../../../node/src/stateMachine/etcd/message.ts";
+import type { Reading } from "../../../node/src/stateMachine/etcd/range.ts";
+import { everything } from "../../../node/src/stateMachine/etcd/rights.ts";
+import * as schema from "../../../node/src/stateMachine/etcd/schema.ts";
+import type { EtcdCommand } from "../../../node/src/stateMachine/etcd/storeHandlers.ts";
+import { readingHands, txn } from "../../../node/src/stateMachine/etcd/txn.ts";
+import { decode, encode } from "../../../node/src/stateMachine/etcd/wire.ts";
+import { encodeRequest } from "../../../node/src/stateMachine/request.ts";
 import { bytesOf } from "../../../node/src/store/bytes.ts";
 import { firstRevision } from "../../../node/src/store/keyspace.ts";
 import { finish } from "../../../node/src/store/steps.ts";

@@ -6,9 +6,9 @@
  * The oracle ignores what such a process holds, as long as it stays on its own disk (`isAstray`).
  */
 
-import { encodeIncrement } from "../../../node/src/commands/request.ts";
 import type { ContractView } from "../../../node/src/consensus/state/contractView.ts";
 import { mandate } from "../../../node/src/consensus/state/ids.ts";
+import { encodeIncrement } from "../../../node/src/stateMachine/request.ts";
 import type { Random } from "../../../scripts/lib/random.ts";
 import { handOver } from "../contract/mandates.ts";
 import type { Process } from "../process/process.ts";

@@ -1,5 +1,5 @@
 /** The faults of a run. Each begins at once, and resolves when it is repaired. Several may overlap. */
-import { newestVersion } from "../../../node/src/commands/clusterVersion.ts";
+import { newestVersion } from "../../../node/src/stateMachine/clusterVersion.ts";
 import { letterAt, memberAt } from "../names.ts";
 import type { Clients } from "./clients/client.ts";
 import { pollRestarted } from "./clients/workloads.ts";

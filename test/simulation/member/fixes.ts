@@ -16,7 +16,7 @@ export const fixes: readonly Fix[] = [
     protects: "a read gets etcd's response",
     edits: [
       {
-        file: "commands/etcd/range.ts",
+        file: "stateMachine/etcd/range.ts",
         find: "if (!isKept(reading.data, revision))",
         replace: "if (false)",
       },
@@ -49,7 +49,7 @@ export const fixes: readonly Fix[] = [
     protects: "no lease ends early",
     edits: [
       {
-        file: "commands/etcd/leases.ts",
+        file: "stateMachine/etcd/leases.ts",
         find: "transaction.leaseTimes.renew(lease, ttl);\n  if (isLong(ttl)) recordGrant",
         replace:
           "if (transaction.leaseTimes.remaining(lease) === null) renew(transaction, lease, ttl);\n" +

@@ -1,11 +1,5 @@
 /** The replicated state of one process: the real state machine, fed by commits and snapshots. */
 
-import { counterKey, countOf } from "../../../node/src/commands/counter.ts";
-import { lookupIn } from "../../../node/src/commands/etcd/rights.ts";
-import { recordKeyOf } from "../../../node/src/commands/idempotency.ts";
-import type { Outcome } from "../../../node/src/commands/outcome.ts";
-import { createStateMachine } from "../../../node/src/commands/stateMachine.ts";
-import type { LeaseTimes } from "../../../node/src/commands/transaction.ts";
 import type { Propose } from "../../../node/src/consensus/input.ts";
 import type { Entry } from "../../../node/src/consensus/state/entry.ts";
 import { type Hash, hash } from "../../../node/src/consensus/state/ids.ts";
@@ -13,6 +7,12 @@ import type { Replica } from "../../../node/src/consensus/state/replica.ts";
 import type { Snapshot } from "../../../node/src/consensus/state/snapshot.ts";
 import { createExecutor, type OnDenied } from "../../../node/src/runtime/state/executor.ts";
 import type { Replicated } from "../../../node/src/runtime/state/replicated.ts";
+import { counterKey, countOf } from "../../../node/src/stateMachine/counter.ts";
+import { lookupIn } from "../../../node/src/stateMachine/etcd/rights.ts";
+import { recordKeyOf } from "../../../node/src/stateMachine/idempotency.ts";
+import type { Outcome } from "../../../node/src/stateMachine/outcome.ts";
+import { createStateMachine } from "../../../node/src/stateMachine/stateMachine.ts";
+import type { LeaseTimes } from "../../../node/src/stateMachine/transaction.ts";
 import { type Bytes, bytesOf } from "../../../node/src/store/bytes.ts";
 import { changesAfter, versionAt } from "../../../node/src/store/keyspace.ts";
 import { finish } from "../../../node/src/store/steps.ts";

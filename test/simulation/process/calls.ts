@@ -1,10 +1,10 @@
 /** The clients' calls in progress at one process, answered by the same rules as in the node's runtime. */
 
-import type { Outcome } from "../../../node/src/commands/outcome.ts";
 import type { Appended, Declined, ReadReady } from "../../../node/src/consensus/effect.ts";
 import type { Ticket } from "../../../node/src/consensus/input.ts";
 import type { Entry } from "../../../node/src/consensus/state/entry.ts";
 import type { Term } from "../../../node/src/consensus/state/ids.ts";
+import type { Outcome } from "../../../node/src/stateMachine/outcome.ts";
 
 export type CallAnswer =
   | {

@@ -3,7 +3,7 @@
  *
  * Effects are executed one at a time, and a fault may strike between any two of them.
  */
-import { VersionError } from "../../../node/src/commands/clusterVersion.ts";
+
 import type { Checkpoint } from "../../../node/src/consensus/checkpoints/checkpoint.ts";
 import type { Effect, Halt, Send } from "../../../node/src/consensus/effect.ts";
 import type { Input } from "../../../node/src/consensus/input.ts";
@@ -14,6 +14,7 @@ import { step } from "../../../node/src/consensus/step.ts";
 import { hasAppliedTermStart, serving } from "../../../node/src/runtime/calls/leading.ts";
 import { createVersionRaiser } from "../../../node/src/runtime/state/clusterVersion.ts";
 import { createLeaseClock } from "../../../node/src/runtime/state/leaseClock.ts";
+import { VersionError } from "../../../node/src/stateMachine/clusterVersion.ts";
 import type { Random } from "../../../scripts/lib/random.ts";
 import { Violation } from "../oracle/violation.ts";
 import type { Disk } from "../world/disk.ts";

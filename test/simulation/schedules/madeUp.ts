@@ -1,6 +1,6 @@
 /** A node whose host shows it a made-up cluster, among members that know the real one. */
 import assert from "node:assert/strict";
-import { encodeIncrement } from "../../../node/src/commands/request.ts";
+import { encodeIncrement } from "../../../node/src/stateMachine/request.ts";
 import { countsAsWell } from "../faults/lies.ts";
 import { makeUp } from "../faults/madeUp.ts";
 import type { Tale } from "../faults/plan.ts";

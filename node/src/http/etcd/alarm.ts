@@ -1,9 +1,10 @@
 /** Lists, raises and disarms etcd's alarm NOSPACE. */
-import { alarmedIn } from "../../commands/etcd/alarms.ts";
-import { EtcdError } from "../../commands/etcd/errors.ts";
-import type { ValueOf } from "../../commands/etcd/message.ts";
-import { alarmRequest, alarmResponse } from "../../commands/etcd/schema.ts";
+
 import { idOf } from "../../runtime/report/etcdId.ts";
+import { alarmedIn } from "../../stateMachine/etcd/alarms.ts";
+import { EtcdError } from "../../stateMachine/etcd/errors.ts";
+import type { ValueOf } from "../../stateMachine/etcd/message.ts";
+import { alarmRequest, alarmResponse } from "../../stateMachine/etcd/schema.ts";
 import { type Call, readWithRights } from "./context.ts";
 import { command } from "./method.ts";
 

@@ -4,10 +4,10 @@
  * A client that takes nothing for a while is cut off if others wait for its room. The kernel's buffers hide megabytes,
  * so a very slow client looks the same.
  */
-import { EtcdError } from "../../commands/etcd/errors.ts";
-import { measureKeyValues } from "../../commands/etcd/keyValues.ts";
-import { largeAnswerBytes } from "../../commands/etcd/range.ts";
-import type { RangeResponse } from "../../commands/etcd/schema.ts";
+import { EtcdError } from "../../stateMachine/etcd/errors.ts";
+import { measureKeyValues } from "../../stateMachine/etcd/keyValues.ts";
+import { largeAnswerBytes } from "../../stateMachine/etcd/range.ts";
+import type { RangeResponse } from "../../stateMachine/etcd/schema.ts";
 import { type CallSignal, nodeSignalOf } from "./callSignal.ts";
 import type { Call } from "./context.ts";
 

@@ -1,7 +1,7 @@
 /** etcd's calls about users, roles and permissions. */
 
-import { EtcdError } from "../../commands/etcd/errors.ts";
-import type { Message } from "../../commands/etcd/message.ts";
+import { EtcdError } from "../../stateMachine/etcd/errors.ts";
+import type { Message } from "../../stateMachine/etcd/message.ts";
 import {
   isEnabled,
   type Lookup,
@@ -11,9 +11,9 @@ import {
   rolePrefix,
   rolesOf,
   userPrefix,
-} from "../../commands/etcd/rights.ts";
-import * as schema from "../../commands/etcd/schema.ts";
-import type { EtcdCommand } from "../../commands/etcd/storeHandlers.ts";
+} from "../../stateMachine/etcd/rights.ts";
+import * as schema from "../../stateMachine/etcd/schema.ts";
+import type { EtcdCommand } from "../../stateMachine/etcd/storeHandlers.ts";
 import { type Bytes, startingWith } from "../../store/bytes.ts";
 import { visitKeys } from "../../store/keyspace.ts";
 import type { Moment, Store } from "../../store/store.ts";

@@ -1,10 +1,11 @@
 /** Locks and elections share one queue. In an election, places have a value that all may read. */
-import { EtcdError } from "../../commands/etcd/errors.ts";
-import { keyValueOf, readValues } from "../../commands/etcd/keyValues.ts";
-import { create } from "../../commands/etcd/message.ts";
-import * as schema from "../../commands/etcd/queueSchema.ts";
-import { deleteRangeRequest } from "../../commands/etcd/schema.ts";
+
 import { clientWork } from "../../runtime/lib/clientWork.ts";
+import { EtcdError } from "../../stateMachine/etcd/errors.ts";
+import { keyValueOf, readValues } from "../../stateMachine/etcd/keyValues.ts";
+import { create } from "../../stateMachine/etcd/message.ts";
+import * as schema from "../../stateMachine/etcd/queueSchema.ts";
+import { deleteRangeRequest } from "../../stateMachine/etcd/schema.ts";
 import { noBytes } from "../../store/bytes.ts";
 import { type Version, visitKeys } from "../../store/keyspace.ts";
 import { readWithRights } from "./context.ts";

@@ -2,8 +2,8 @@
  * The events of one revision belong together, but may be too large for one message. A client that asks for fragments
  * gets them in several messages, and all but the last say that more follow.
  */
-import { measureKeyValue } from "../../commands/etcd/keyValues.ts";
-import type { Event, WatchResponse } from "../../commands/etcd/schema.ts";
+import { measureKeyValue } from "../../stateMachine/etcd/keyValues.ts";
+import type { Event, WatchResponse } from "../../stateMachine/etcd/schema.ts";
 
 /** Many clients take at most 4 MiB, and a single event may have 3. */
 const fragmentBytesMax = 1_048_576;

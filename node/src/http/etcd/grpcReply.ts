@@ -1,8 +1,9 @@
 /** Sends the answers of gRPC calls: messages, and the final status. */
-import type { Message } from "../../commands/etcd/message.ts";
-import { encodeParts } from "../../commands/etcd/wire.ts";
+
 import { clientWork } from "../../runtime/lib/clientWork.ts";
 import type { Count } from "../../runtime/ports.ts";
+import type { Message } from "../../stateMachine/etcd/message.ts";
+import { encodeParts } from "../../stateMachine/etcd/wire.ts";
 import type { Steps } from "../../store/steps.ts";
 import { codes } from "../http2/frames.ts";
 import { literal } from "../http2/hpack.ts";

@@ -4,9 +4,9 @@
  * @see https://github.com/grpc/grpc/blob/master/doc/health-checking.md
  */
 import type { IncomingMessage, ServerResponse } from "node:http";
-import { EtcdError } from "../../commands/etcd/errors.ts";
-import { message, oneOf, text, type ValueOf } from "../../commands/etcd/message.ts";
 import type { Service } from "../../runtime/service.ts";
+import { EtcdError } from "../../stateMachine/etcd/errors.ts";
+import { message, oneOf, text, type ValueOf } from "../../stateMachine/etcd/message.ts";
 import { nodeSignalOf } from "./callSignal.ts";
 import type { Call } from "./context.ts";
 import type { Method } from "./method.ts";

@@ -9,8 +9,8 @@ import {
   intOf,
   type Message,
   type Names,
-} from "../../commands/etcd/message.ts";
-import { MalformedError } from "../../commands/etcd/wire.ts";
+} from "../../stateMachine/etcd/message.ts";
+import { MalformedError } from "../../stateMachine/etcd/wire.ts";
 import { type Bytes, bytesOf } from "../../store/bytes.ts";
 import type { Steps } from "../../store/steps.ts";
 import { JsonError, parseSteps } from "../message/parse.ts";

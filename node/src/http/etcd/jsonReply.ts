@@ -1,7 +1,7 @@
 /** Sends the answers of etcd's API as JSON, piece by piece, and no faster than the client takes them. */
 import type { ServerResponse } from "node:http";
-import type { Message } from "../../commands/etcd/message.ts";
 import { clientWork } from "../../runtime/lib/clientWork.ts";
+import type { Message } from "../../stateMachine/etcd/message.ts";
 import type { Steps } from "../../store/steps.ts";
 import type { Taker } from "./answerRoom.ts";
 import { jsonPieces } from "./json.ts";

@@ -1,10 +1,10 @@
 /** Has the leader renew leases, for as long as the client asks for it. */
 
-import { EtcdError } from "../../commands/etcd/errors.ts";
-import { leaseBytesOf } from "../../commands/etcd/keyValues.ts";
-import { recordKeyOf } from "../../commands/etcd/leases.ts";
-import type { ValueOf } from "../../commands/etcd/message.ts";
-import { leaseKeepAliveRequest, leaseKeepAliveResponse } from "../../commands/etcd/schema.ts";
+import { EtcdError } from "../../stateMachine/etcd/errors.ts";
+import { leaseBytesOf } from "../../stateMachine/etcd/keyValues.ts";
+import { recordKeyOf } from "../../stateMachine/etcd/leases.ts";
+import type { ValueOf } from "../../stateMachine/etcd/message.ts";
+import { leaseKeepAliveRequest, leaseKeepAliveResponse } from "../../stateMachine/etcd/schema.ts";
 import type { Bytes } from "../../store/bytes.ts";
 import { versionAt } from "../../store/keyspace.ts";
 import { nodeSignalOf } from "./callSignal.ts";

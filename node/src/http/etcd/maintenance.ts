@@ -1,17 +1,17 @@
 /** The calls that compare members, that make another one lead, and that ask for a downgrade. */
 import { setTimeout as pause } from "node:timers/promises";
 import { crc32 } from "node:zlib";
-import { compactedBefore } from "../../commands/etcd/compaction.ts";
-import { EtcdError } from "../../commands/etcd/errors.ts";
-import { keyValueOf } from "../../commands/etcd/keyValues.ts";
-import * as schema from "../../commands/etcd/maintenanceSchema.ts";
-import { create, type ValueOf } from "../../commands/etcd/message.ts";
-import { revisionFor } from "../../commands/etcd/range.ts";
-import type { Lookup } from "../../commands/etcd/rights.ts";
-import { header, keyValue } from "../../commands/etcd/schema.ts";
-import { encode } from "../../commands/etcd/wire.ts";
 import { clientWork } from "../../runtime/lib/clientWork.ts";
 import { idOf } from "../../runtime/report/etcdId.ts";
+import { compactedBefore } from "../../stateMachine/etcd/compaction.ts";
+import { EtcdError } from "../../stateMachine/etcd/errors.ts";
+import { keyValueOf } from "../../stateMachine/etcd/keyValues.ts";
+import * as schema from "../../stateMachine/etcd/maintenanceSchema.ts";
+import { create, type ValueOf } from "../../stateMachine/etcd/message.ts";
+import { revisionFor } from "../../stateMachine/etcd/range.ts";
+import type { Lookup } from "../../stateMachine/etcd/rights.ts";
+import { header, keyValue } from "../../stateMachine/etcd/schema.ts";
+import { encode } from "../../stateMachine/etcd/wire.ts";
 import { type Interval, noBytes, startingWith } from "../../store/bytes.ts";
 import { pageOfKeys } from "../../store/keyspace.ts";
 import type { Steps } from "../../store/steps.ts";

@@ -1,5 +1,5 @@
 /** Waits for a change of some keys, without being woken by changes of other keys. */
-import { EtcdError } from "../../commands/etcd/errors.ts";
+import { EtcdError } from "../../stateMachine/etcd/errors.ts";
 import { type Interval, isWithin } from "../../store/bytes.ts";
 import { changesAfter, isKept } from "../../store/keyspace.ts";
 import type { Moment, Store } from "../../store/store.ts";

@@ -1,14 +1,14 @@
 /** Tells the client who leads an election, and each value that a leader proclaims, in order. */
-import { EtcdError } from "../../commands/etcd/errors.ts";
-import { keyValueOf, readValues } from "../../commands/etcd/keyValues.ts";
-import { create, type ValueOf } from "../../commands/etcd/message.ts";
-import { type leaderRequest, leaderResponse } from "../../commands/etcd/queueSchema.ts";
+import { EtcdError } from "../../stateMachine/etcd/errors.ts";
+import { keyValueOf, readValues } from "../../stateMachine/etcd/keyValues.ts";
+import { create, type ValueOf } from "../../stateMachine/etcd/message.ts";
+import { type leaderRequest, leaderResponse } from "../../stateMachine/etcd/queueSchema.ts";
 import {
   type KeyValue,
   type WatchResponse,
   watchCreateRequest,
   watchRequest,
-} from "../../commands/etcd/schema.ts";
+} from "../../stateMachine/etcd/schema.ts";
 import { type Bytes, bytesOf } from "../../store/bytes.ts";
 import { type Version, visitInSteps } from "../../store/keyspace.ts";
 import { sortSteps } from "../../store/steps.ts";

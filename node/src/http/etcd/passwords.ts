@@ -8,7 +8,7 @@
 import { createHmac, randomBytes, scrypt, timingSafeEqual } from "node:crypto";
 import { setTimeout as pause } from "node:timers/promises";
 import { promisify } from "node:util";
-import { EtcdError } from "../../commands/etcd/errors.ts";
+import { EtcdError } from "../../stateMachine/etcd/errors.ts";
 import { createFairQueue } from "../load/fairQueue.ts";
 import type { Call } from "./context.ts";
 

@@ -2,9 +2,9 @@
  * Puts, the most frequent call. The member that receives one decodes neither the request nor the answer: it forwards
  * both, and only completes the header.
  */
-import { type PutRequest, putRequest, putResponse } from "../../commands/etcd/schema.ts";
-import { putAnswerIn, transactionOf } from "../../commands/etcd/singlePut.ts";
-import { decode, encodeView } from "../../commands/etcd/wire.ts";
+import { type PutRequest, putRequest, putResponse } from "../../stateMachine/etcd/schema.ts";
+import { putAnswerIn, transactionOf } from "../../stateMachine/etcd/singlePut.ts";
+import { decode, encodeView } from "../../stateMachine/etcd/wire.ts";
 import { bytesIn, textOf } from "../../store/codec.ts";
 import type { Call } from "./context.ts";
 import type { Method } from "./method.ts";

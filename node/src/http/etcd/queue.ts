@@ -2,10 +2,11 @@
  * Queues for what only one client may hold at a time. Each client has a key below the queue's name, named after its
  * lease, and the oldest key is first. etcd's own clients use the same keys, so all of them share one queue.
  */
-import { EtcdError, type EtcdErrorName } from "../../commands/etcd/errors.ts";
-import { create } from "../../commands/etcd/message.ts";
-import * as schema from "../../commands/etcd/schema.ts";
+
 import { clientWork } from "../../runtime/lib/clientWork.ts";
+import { EtcdError, type EtcdErrorName } from "../../stateMachine/etcd/errors.ts";
+import { create } from "../../stateMachine/etcd/message.ts";
+import * as schema from "../../stateMachine/etcd/schema.ts";
 import { type Bytes, bytesOf, type Interval, only, startingWith } from "../../store/bytes.ts";
 import { type Keyspace, type Version, versionAt, visitInSteps } from "../../store/keyspace.ts";
 import type { Steps } from "../../store/steps.ts";

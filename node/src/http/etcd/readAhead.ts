@@ -2,8 +2,8 @@
  * Lets a long answer read its values while it is sent. The values that come next are loaded into the cache, so that
  * the encoder finds them there. Until the answer is sent, its files are kept, even if its revision is compacted.
  */
-import { isUnread, type StoredKeyValue } from "../../commands/etcd/keyValues.ts";
-import type { Event, KeyValue } from "../../commands/etcd/schema.ts";
+import { isUnread, type StoredKeyValue } from "../../stateMachine/etcd/keyValues.ts";
+import type { Event, KeyValue } from "../../stateMachine/etcd/schema.ts";
 import { bytesOf } from "../../store/bytes.ts";
 import type { Steps } from "../../store/steps.ts";
 import { loadAhead, needsLoading, type StoredVersion } from "../../store/storedValues.ts";

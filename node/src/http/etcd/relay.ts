@@ -1,10 +1,11 @@
 /** Passes a transaction to the leader as the client has encoded it, and the answer back as the leader has. */
-import { EtcdError } from "../../commands/etcd/errors.ts";
-import { type Header, header } from "../../commands/etcd/schema.ts";
-import { headerEnd } from "../../commands/etcd/singlePut.ts";
-import { encode } from "../../commands/etcd/wire.ts";
-import { commandBytesMax } from "../../commands/limits.ts";
+
 import type { Placed } from "../../runtime/service.ts";
+import { EtcdError } from "../../stateMachine/etcd/errors.ts";
+import { type Header, header } from "../../stateMachine/etcd/schema.ts";
+import { headerEnd } from "../../stateMachine/etcd/singlePut.ts";
+import { encode } from "../../stateMachine/etcd/wire.ts";
+import { commandBytesMax } from "../../stateMachine/limits.ts";
 import { type Bytes, bytesOf } from "../../store/bytes.ts";
 import { textOf } from "../../store/codec.ts";
 import { type Call, memberHeaderOf, withLeader } from "./context.ts";

@@ -2,8 +2,9 @@
  * Calls with the metadata `hasleader: true`, which etcd's clients send for `WithRequireLeader`. A member that has lost
  * its leader refuses them, and ends their streams, so that the client can go to another member.
  */
-import { EtcdError } from "../../commands/etcd/errors.ts";
+
 import type { Service } from "../../runtime/service.ts";
+import { EtcdError } from "../../stateMachine/etcd/errors.ts";
 
 type End = (error: EtcdError) => void;
 /** All streams of a member share one timer. */

@@ -3,10 +3,10 @@
  * multiple of 512 bytes, and the SHA-256 of both, which clients check.
  */
 import { createHash } from "node:crypto";
-import { EtcdError } from "../../commands/etcd/errors.ts";
-import { snapshotResponse } from "../../commands/etcd/maintenanceSchema.ts";
-import { create, type ValueOf } from "../../commands/etcd/message.ts";
 import { clientWork } from "../../runtime/lib/clientWork.ts";
+import { EtcdError } from "../../stateMachine/etcd/errors.ts";
+import { snapshotResponse } from "../../stateMachine/etcd/maintenanceSchema.ts";
+import { create, type ValueOf } from "../../stateMachine/etcd/message.ts";
 import { bytesOf } from "../../store/bytes.ts";
 import { encodeListing, type Listing } from "../../store/snapshot.ts";
 import { type Steps, waitFor } from "../../store/steps.ts";

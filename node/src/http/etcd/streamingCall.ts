@@ -1,5 +1,5 @@
 /** A gRPC call with several messages: a watch, a lease that is kept alive, a snapshot. */
-import { decode, encodeView } from "../../commands/etcd/wire.ts";
+import { decode, encodeView } from "../../stateMachine/etcd/wire.ts";
 import { codes } from "../http2/frames.ts";
 import { listen, pause, reset, resume, type Stream, waitingBytesOf } from "../http2/stream.ts";
 import { canceled, countCall } from "./callMetrics.ts";

@@ -1,9 +1,9 @@
 /** The streaming calls of etcd's API. gRPC and the JSON gateway share them. */
 
-import { snapshotRequest, snapshotResponse } from "../../commands/etcd/maintenanceSchema.ts";
-import type { Message } from "../../commands/etcd/message.ts";
-import { leaderRequest, leaderResponse } from "../../commands/etcd/queueSchema.ts";
-import * as schema from "../../commands/etcd/schema.ts";
+import { snapshotRequest, snapshotResponse } from "../../stateMachine/etcd/maintenanceSchema.ts";
+import type { Message } from "../../stateMachine/etcd/message.ts";
+import { leaderRequest, leaderResponse } from "../../stateMachine/etcd/queueSchema.ts";
+import * as schema from "../../stateMachine/etcd/schema.ts";
 import type { Call } from "./context.ts";
 import { healthRequest, healthResponse, watchHealth } from "./health.ts";
 import { keepAlive } from "./keepAlive.ts";

@@ -6,7 +6,8 @@
  * with the password of any root user. A host can slow its clocks, so a token may live longer than it says.
  */
 import { createHmac, randomBytes, timingSafeEqual } from "node:crypto";
-import { EtcdError } from "../../commands/etcd/errors.ts";
+import type { Consistency, Service } from "../../runtime/service.ts";
+import { EtcdError } from "../../stateMachine/etcd/errors.ts";
 import {
   isEnabled,
   isWorkload,
@@ -15,12 +16,11 @@ import {
   rolesOf,
   secretKey,
   userIn,
-} from "../../commands/etcd/rights.ts";
-import { authSecretCommand, headerResponse } from "../../commands/etcd/schema.ts";
-import type { Consistency, Service } from "../../runtime/service.ts";
+} from "../../stateMachine/etcd/rights.ts";
+import { authSecretCommand, headerResponse } from "../../stateMachine/etcd/schema.ts";
 import { type Bytes, bytesOf } from "../../store/bytes.ts";
-import { userOfCertificate } from "../signIn/certificate.ts";
-import { credentialMs, isCurrent } from "../signIn/lifetime.ts";
+import { userOfCertificate } from "../auth/certificate.ts";
+import { credentialMs, isCurrent } from "../auth/lifetime.ts";
 import { connectionOf } from "../streamSocket.ts";
 import type { Call } from "./context.ts";
 import { command } from "./method.ts";

@@ -1,7 +1,8 @@
 /** A gRPC call with one message each way. Most calls are of this kind, so each needs only one object. */
-import { EtcdError } from "../../commands/etcd/errors.ts";
-import { decode, encodeSteps } from "../../commands/etcd/wire.ts";
+
 import { clientWork } from "../../runtime/lib/clientWork.ts";
+import { EtcdError } from "../../stateMachine/etcd/errors.ts";
+import { decode, encodeSteps } from "../../stateMachine/etcd/wire.ts";
 import { codes } from "../http2/frames.ts";
 import {
   type Listener,

@@ -1,9 +1,10 @@
 /** Sends a stream's due watches their events, in passes that give each watch one response. */
-import { errors } from "../../commands/etcd/errors.ts";
-import { readValues } from "../../commands/etcd/keyValues.ts";
-import { create } from "../../commands/etcd/message.ts";
-import { watchResponse } from "../../commands/etcd/schema.ts";
+
 import { clientWork } from "../../runtime/lib/clientWork.ts";
+import { errors } from "../../stateMachine/etcd/errors.ts";
+import { readValues } from "../../stateMachine/etcd/keyValues.ts";
+import { create } from "../../stateMachine/etcd/message.ts";
+import { watchResponse } from "../../stateMachine/etcd/schema.ts";
 import type { Keyspace } from "../../store/keyspace.ts";
 import { type Steps, waitFor } from "../../store/steps.ts";
 import { type Moment, whileKept } from "../../store/store.ts";

@@ -1,8 +1,8 @@
 /** Builds a watch's next events from the store's changes. */
 
-import { keyValueOf } from "../../commands/etcd/keyValues.ts";
-import { create } from "../../commands/etcd/message.ts";
-import { type Event, event, type WatchCreateRequest } from "../../commands/etcd/schema.ts";
+import { keyValueOf } from "../../stateMachine/etcd/keyValues.ts";
+import { create } from "../../stateMachine/etcd/message.ts";
+import { type Event, event, type WatchCreateRequest } from "../../stateMachine/etcd/schema.ts";
 import { type Bytes, type Interval, isWithin } from "../../store/bytes.ts";
 import {
   changesAfter,

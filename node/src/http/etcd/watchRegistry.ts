@@ -4,9 +4,10 @@
  * A stream checks its rights before it sends anything. An idle stream must lose its watches too, so all streams are
  * checked shortly after a commit, once for all commits in that time.
  */
-import { isEnabled, type Lookup } from "../../commands/etcd/rights.ts";
+
 import { clientWork } from "../../runtime/lib/clientWork.ts";
 import type { Service } from "../../runtime/service.ts";
+import { isEnabled, type Lookup } from "../../stateMachine/etcd/rights.ts";
 import type { Steps } from "../../store/steps.ts";
 import { areCurrent } from "./watchRights.ts";
 import type { WatchStream } from "./watchStream.ts";

@@ -2,10 +2,10 @@
  * The rights of a watch stream's caller. They are kept with the records that they came from, so a few lookups show
  * whether they still hold, however many watches the stream has and whatever else is written.
  */
-import { EtcdError } from "../../commands/etcd/errors.ts";
-import { intervalOf } from "../../commands/etcd/range.ts";
-import { type Lookup, type Rights, rightsOf } from "../../commands/etcd/rights.ts";
-import type { WatchCreateRequest } from "../../commands/etcd/schema.ts";
+import { EtcdError } from "../../stateMachine/etcd/errors.ts";
+import { intervalOf } from "../../stateMachine/etcd/range.ts";
+import { type Lookup, type Rights, rightsOf } from "../../stateMachine/etcd/rights.ts";
+import type { WatchCreateRequest } from "../../stateMachine/etcd/schema.ts";
 import type { Bytes } from "../../store/bytes.ts";
 import type { Call } from "./context.ts";
 import { isStanding } from "./tokens.ts";

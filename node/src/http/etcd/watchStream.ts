@@ -1,10 +1,10 @@
 /** The state of one client's watch stream, and the operations that its requests and its delivery share. */
-import { create } from "../../commands/etcd/message.ts";
+import { create } from "../../stateMachine/etcd/message.ts";
 import {
   type WatchCreateRequest,
   type WatchResponse,
   watchResponse,
-} from "../../commands/etcd/schema.ts";
+} from "../../stateMachine/etcd/schema.ts";
 import type { Moment, Store } from "../../store/store.ts";
 import type { ChangeFeed, ChangeReader } from "./changeFeed.ts";
 import { type Call, headerOf } from "./context.ts";

@@ -4,10 +4,10 @@ import type { Socket } from "node:net";
 import { setTimeout as pause } from "node:timers/promises";
 import { TLSSocket } from "node:tls";
 import type { Service } from "../../runtime/service.ts";
+import { userOfCertificate } from "../auth/certificate.ts";
 import { networkOfClient } from "../clientAddress.ts";
 import { callerOf } from "../etcd/tokens.ts";
 import { RequestError } from "../message/problem.ts";
-import { userOfCertificate } from "../signIn/certificate.ts";
 import { connectionOf } from "../streamSocket.ts";
 import { networkOf } from "./fairQueue.ts";
 

@@ -3,11 +3,11 @@
  * request is rewritten for the route that it means, and answered by that.
  */
 import type { Context } from "hono";
-import { commandBytesMax } from "../../commands/limits.ts";
 import { type Alias, type Fields, meaningOf, translated } from "../../framework/alias.ts";
 import { isRefusal, problemOf } from "../../framework/refusal.ts";
 import { filled, partsOf } from "../../framework/route.ts";
 import { clientWork } from "../../runtime/lib/clientWork.ts";
+import { commandBytesMax } from "../../stateMachine/limits.ts";
 import { type Answer, answerSteps } from "../message/answer.ts";
 import { readBody, tooLarge } from "../message/body.ts";
 import { parse } from "../message/jsonBody.ts";

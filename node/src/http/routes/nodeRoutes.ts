@@ -1,7 +1,6 @@
 /** The node's own routes, one row each, with their handlers. */
 
 import type { Context } from "hono";
-import { rangeBytesMax } from "../../commands/limits.ts";
 import { quoted } from "../../errors.ts";
 import type { AnyService } from "../../framework/anyService.ts";
 import { keysThatAre } from "../../framework/command.ts";
@@ -10,16 +9,17 @@ import { written } from "../../runtime/proofs/proof.ts";
 import { reasonsIn } from "../../runtime/report/live.ts";
 import { summed } from "../../runtime/report/peersSummed.ts";
 import type { Consistency, LogPage, LogRecord } from "../../runtime/service.ts";
+import { rangeBytesMax } from "../../stateMachine/limits.ts";
 import { type Bytes, isWithin } from "../../store/bytes.ts";
 import type { Steps } from "../../store/steps.ts";
+import { readableBy, refusedTo, rightsFor } from "../auth/caller.ts";
+import { endOfCertificate, userOfCertificate } from "../auth/certificate.ts";
 import { networkOfClient } from "../clientAddress.ts";
 import { type Answer, answerJson, answerText } from "../message/answer.ts";
 import { readBody } from "../message/body.ts";
 import { readFields, readTexts } from "../message/jsonBody.ts";
 import { RequestError } from "../message/problem.ts";
 import { bytesIn, hex, position, readQuery, wholeNumber } from "../message/query.ts";
-import { readableBy, refusedTo, rightsFor } from "../signIn/caller.ts";
-import { endOfCertificate, userOfCertificate } from "../signIn/certificate.ts";
 import { computeAddedFields, withAddedFields } from "./addedFields.ts";
 import { answerFile, answerPage, wantsPage } from "./console.ts";
 import { docsFile, swaggerUi } from "./docs.ts";

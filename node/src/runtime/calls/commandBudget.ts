@@ -1,5 +1,5 @@
 /** Limits the bytes of commands in progress. A limit on their number alone would allow gigabytes. */
-import { commandBytesMax } from "../../commands/limits.ts";
+import { commandBytesMax } from "../../stateMachine/limits.ts";
 import { overloaded } from "./calls.ts";
 
 /** There is always room for 64 of the largest commands. */

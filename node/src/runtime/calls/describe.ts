@@ -1,5 +1,5 @@
 /** Describes the writes of a command in the log as JSON, for people and programs. */
-import { leasePrefix } from "../../commands/etcd/leases.ts";
+import { leasePrefix } from "../../stateMachine/etcd/leases.ts";
 import type { Bytes } from "../../store/bytes.ts";
 import {
   decodeOpenWrites,

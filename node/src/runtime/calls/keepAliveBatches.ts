@@ -5,8 +5,8 @@
  * keep-alive as a command.
  */
 import { z } from "zod";
-import type { Request } from "../../commands/request.ts";
 import { term } from "../../consensus/state/ids.ts";
+import type { Request } from "../../stateMachine/request.ts";
 import { batched } from "../lib/batched.ts";
 import type { PeerRequest, PeerResponse } from "../ports.ts";
 import type { Placed } from "../service.ts";

@@ -1,8 +1,9 @@
 /** The log as clients see it. */
-import { counterKey } from "../../commands/counter.ts";
+
 import type { Entry } from "../../consensus/state/entry.ts";
 import { entryAt } from "../../consensus/state/log.ts";
 import type { Replica } from "../../consensus/state/replica.ts";
+import { counterKey } from "../../stateMachine/counter.ts";
 import type { LogPage, LogRecord, MayRead } from "../service.ts";
 import { describePayload } from "./describe.ts";
 

@@ -1,5 +1,5 @@
 /** Roles that the membership contract gives to users of the store, as this node reads it. */
-import { rootRole } from "../../commands/etcd/rights.ts";
+import { rootRole } from "../../stateMachine/etcd/rights.ts";
 import type { ContractStatus } from "./contractStatus.ts";
 
 /** Roles end when the view is older than this, as with attestation. Otherwise a host could hide changes for good. */

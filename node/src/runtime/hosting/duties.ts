@@ -5,13 +5,13 @@
  * ends it, and there is just one.
  */
 import { once } from "node:events";
-import { encodeRequest } from "../../commands/request.ts";
 import type { Term } from "../../consensus/state/ids.ts";
 import { reasonOf } from "../../errors.ts";
 import type { AnyService } from "../../framework/anyService.ts";
 import { type Host, requestFor } from "../../framework/command.ts";
 import { type Duty, dutyIn } from "../../framework/duties.ts";
 import type { EffectContext } from "../../framework/service.ts";
+import { encodeRequest } from "../../stateMachine/request.ts";
 import type { Serving } from "../calls/leading.ts";
 import type { Log } from "../ports.ts";
 import type { Replicated } from "../state/replicated.ts";

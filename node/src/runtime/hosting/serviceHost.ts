@@ -1,8 +1,8 @@
 /** Gives services' commands their context on the leader, and records how they ran. */
 import { AsyncLocalStorage } from "node:async_hooks";
-import { EtcdError, errors } from "../../commands/etcd/errors.ts";
 import { describe } from "../../errors.ts";
 import type { Host } from "../../framework/command.ts";
+import { EtcdError, errors } from "../../stateMachine/etcd/errors.ts";
 import type { Count, Log } from "../ports.ts";
 import { withDeadline } from "./deadline.ts";
 

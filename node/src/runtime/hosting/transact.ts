@@ -2,11 +2,12 @@
  * Transactions of an effect. Each is recorded in a log entry before it is sent, so that
  * the chain executes it only once.
  */
-import { encodeRequest } from "../../commands/request.ts";
+
 import type { AnyService } from "../../framework/anyService.ts";
 import { readResult, requestFor } from "../../framework/command.ts";
 import { nextNonce, type Sending } from "../../framework/sent.ts";
 import type { Mined, Outgoing } from "../../framework/service.ts";
+import { encodeRequest } from "../../stateMachine/request.ts";
 import type { Replicated } from "../state/replicated.ts";
 import type { SharedWallet, Signed } from "./sharedWallet.ts";
 

@@ -1,6 +1,5 @@
 /** Receipts for this replica's entries (protocol.md, "Checkpoints"). Clients check them. */
 
-import { leasePrefix } from "../../commands/etcd/leases.ts";
 import type { Checkpoint, SignedCheckpoint } from "../../consensus/checkpoints/checkpoint.ts";
 import {
   emptyFrontier,
@@ -13,6 +12,7 @@ import type { Hash } from "../../consensus/state/ids.ts";
 import { entryAt, type Log, positionAt } from "../../consensus/state/log.ts";
 import type { Replica } from "../../consensus/state/replica.ts";
 import { ClusterError } from "../../errors.ts";
+import { leasePrefix } from "../../stateMachine/etcd/leases.ts";
 import { decodeOpenWrites, isWriteSet, type OpenWrite, withoutValues } from "../../store/writes.ts";
 import { CallError } from "../calls/calls.ts";
 import { mayKnowAuthor } from "../calls/describe.ts";

@@ -1,5 +1,5 @@
 /** Logs when the store exceeds a quota, and when it has room again. Clients only see `database space exceeded`. */
-import type { Usage } from "../../commands/quota.ts";
+import type { Usage } from "../../stateMachine/quota.ts";
 import type { Log } from "../ports.ts";
 
 export type FullStoreLogOptions = {

@@ -4,11 +4,12 @@
  * A request that takes longer, such as the deletion of a million keys, goes on in the next turn. Later requests wait
  * behind it, while reads and the members' messages do not. The same holds while a request waits for a value on the disk.
  */
-import type { CommandFault } from "../../commands/outcome.ts";
-import type { Proposed, StateMachine } from "../../commands/stateMachine.ts";
-import type { Place } from "../../commands/transaction.ts";
+
 import type { Propose, Ticket } from "../../consensus/input.ts";
 import type { Replica } from "../../consensus/state/replica.ts";
+import type { CommandFault } from "../../stateMachine/outcome.ts";
+import type { Proposed, StateMachine } from "../../stateMachine/stateMachine.ts";
+import type { Place } from "../../stateMachine/transaction.ts";
 import { finish, type Steps } from "../../store/steps.ts";
 import type { ProposedRequests } from "../intake.ts";
 import { clientMsMax } from "../lib/clientWork.ts";

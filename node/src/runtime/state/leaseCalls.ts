@@ -7,17 +7,22 @@
  *
  * A call about a lease that is just being granted, revoked or expired goes through the log, which orders the two.
  */
-import { EtcdError } from "../../commands/etcd/errors.ts";
-import { leaseBytesOf } from "../../commands/etcd/keyValues.ts";
-import { isLong, isRenewalRecorded, readCheckpoint } from "../../commands/etcd/leaseCheckpoints.ts";
-import { listFewKeysOn, recordKeyOf } from "../../commands/etcd/leases.ts";
-import { create } from "../../commands/etcd/message.ts";
-import { type Lookup, rightsOf } from "../../commands/etcd/rights.ts";
-import * as schema from "../../commands/etcd/schema.ts";
-import type { EtcdCommand } from "../../commands/etcd/storeHandlers.ts";
-import { decode, encodeText, MalformedError } from "../../commands/etcd/wire.ts";
-import type { Request } from "../../commands/request.ts";
+
 import type { Term } from "../../consensus/state/ids.ts";
+import { EtcdError } from "../../stateMachine/etcd/errors.ts";
+import { leaseBytesOf } from "../../stateMachine/etcd/keyValues.ts";
+import {
+  isLong,
+  isRenewalRecorded,
+  readCheckpoint,
+} from "../../stateMachine/etcd/leaseCheckpoints.ts";
+import { listFewKeysOn, recordKeyOf } from "../../stateMachine/etcd/leases.ts";
+import { create } from "../../stateMachine/etcd/message.ts";
+import { type Lookup, rightsOf } from "../../stateMachine/etcd/rights.ts";
+import * as schema from "../../stateMachine/etcd/schema.ts";
+import type { EtcdCommand } from "../../stateMachine/etcd/storeHandlers.ts";
+import { decode, encodeText, MalformedError } from "../../stateMachine/etcd/wire.ts";
+import type { Request } from "../../stateMachine/request.ts";
 import { type Bytes, only } from "../../store/bytes.ts";
 import { bytesIn } from "../../store/codec.ts";
 import { versionAt } from "../../store/keyspace.ts";

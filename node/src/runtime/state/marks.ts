@@ -4,8 +4,8 @@
  * After a snapshot is restored, the Merkle tree is built here in turns, while the member serves. Marks wait for it.
  */
 
-import type { StateMachine } from "../../commands/stateMachine.ts";
 import { type Hash, hash } from "../../consensus/state/ids.ts";
+import type { StateMachine } from "../../stateMachine/stateMachine.ts";
 import type { Bytes } from "../../store/bytes.ts";
 import type { StateProof } from "../../store/stateHash.ts";
 import type { Steps } from "../../store/steps.ts";

@@ -1,7 +1,8 @@
 /** Sets how long a replica tolerates its leader's silence, as the cluster has decided. */
-import { suspectAfterIn } from "../../commands/suspicionTimeout.ts";
+
 import type { TimeoutChanged } from "../../consensus/input.ts";
 import type { Replica, Setup } from "../../consensus/state/replica.ts";
+import { suspectAfterIn } from "../../stateMachine/suspicionTimeout.ts";
 import type { Replicated } from "./replicated.ts";
 
 export type SuspicionTimeoutOptions = {

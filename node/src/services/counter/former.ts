@@ -2,9 +2,10 @@
  * Idempotency keys of increments from releases that had no services. There the command was the number alone, and so
  * was the result. A client may repeat such an increment after the upgrade.
  */
-import type { FormerRecord } from "../../commands/carryOut.ts";
-import type { Request } from "../../commands/request.ts";
+
 import { type Command, requestFor } from "../../framework/command.ts";
+import type { FormerRecord } from "../../stateMachine/carryOut.ts";
+import type { Request } from "../../stateMachine/request.ts";
 import { fromUtf8, toUtf8 } from "../../store/utf8.ts";
 
 /** By its name alone, so that the service is not loaded while it is switched off. */

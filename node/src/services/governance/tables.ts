@@ -2,8 +2,9 @@
  * The governance data that members store, all from events of the cluster's contracts. Amounts are whole numbers as
  * text, in the token's smallest unit or in wei.
  */
-import { suspectAfterKey } from "../../commands/suspicionTimeout.ts";
+
 import { type TimerContext, table, value, z } from "../../framework/service.ts";
+import { suspectAfterKey } from "../../stateMachine/suspicionTimeout.ts";
 import { onChain } from "../events/handlers.ts";
 
 const amount = z.string();

@@ -1,8 +1,9 @@
 /**
  * The workers that do jobs, with their capabilities and reputations. Presence is a lease: a silent worker gets no jobs.
  */
-import { isWorkload } from "../../commands/etcd/rights.ts";
+
 import { service, z } from "../../framework/service.ts";
+import { isWorkload } from "../../stateMachine/etcd/rights.ts";
 import { type ChainEvent, onEvents } from "../events/handlers.ts";
 import { countUse } from "../jobs/capacity.ts";
 import { planSoon } from "../jobs/planning.ts";

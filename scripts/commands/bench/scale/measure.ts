@@ -1,8 +1,8 @@
 /** What each part of `bench --scale` does to running clusters. docs/performance.md describes the method. */
 import { setTimeout as delay } from "node:timers/promises";
-import { create } from "../../../../node/src/commands/etcd/message.ts";
-import { leaseGrantRequest } from "../../../../node/src/commands/etcd/schema.ts";
-import { encode } from "../../../../node/src/commands/etcd/wire.ts";
+import { create } from "../../../../node/src/stateMachine/etcd/message.ts";
+import { leaseGrantRequest } from "../../../../node/src/stateMachine/etcd/schema.ts";
+import { encode } from "../../../../node/src/stateMachine/etcd/wire.ts";
 import { paths } from "../load/etcd/operations.ts";
 import { inTurns, type Measurement, warmUp } from "../throughput.ts";
 import { callMany } from "./caller.ts";

@@ -1,8 +1,8 @@
 /** Restarts and adds members, and reads what their processes use. */
 import { setTimeout as delay } from "node:timers/promises";
-import { create } from "../../../../node/src/commands/etcd/message.ts";
-import { rangeRequest, rangeResponse } from "../../../../node/src/commands/etcd/schema.ts";
-import { decode, encode } from "../../../../node/src/commands/etcd/wire.ts";
+import { create } from "../../../../node/src/stateMachine/etcd/message.ts";
+import { rangeRequest, rangeResponse } from "../../../../node/src/stateMachine/etcd/schema.ts";
+import { decode, encode } from "../../../../node/src/stateMachine/etcd/wire.ts";
 import { type Usage, usageOf } from "../../../lib/usage.ts";
 import { becomes } from "../../../lib/wait.ts";
 import { openChannel } from "../load/etcd/channel.ts";

@@ -1,5 +1,5 @@
 /** Writes a dataset to a store, lists it, and verifies it. */
-import { create } from "../../../../node/src/commands/etcd/message.ts";
+import { create } from "../../../../node/src/stateMachine/etcd/message.ts";
 import {
   putRequest,
   type RangeResponse,
@@ -7,8 +7,8 @@ import {
   rangeResponse,
   requestOp,
   txnRequest,
-} from "../../../../node/src/commands/etcd/schema.ts";
-import { decode, encode } from "../../../../node/src/commands/etcd/wire.ts";
+} from "../../../../node/src/stateMachine/etcd/schema.ts";
+import { decode, encode } from "../../../../node/src/stateMachine/etcd/wire.ts";
 import { paths } from "../load/etcd/operations.ts";
 import { callMany, type Destination, openCaller } from "./caller.ts";
 import { type Dataset, keyAt } from "./dataset.ts";

@@ -1,11 +1,11 @@
 /** Watchers of keys that nobody writes, each on a key of its own. */
-import { create } from "../../../../node/src/commands/etcd/message.ts";
+import { create } from "../../../../node/src/stateMachine/etcd/message.ts";
 import {
   watchCreateRequest,
   watchRequest,
   watchResponse,
-} from "../../../../node/src/commands/etcd/schema.ts";
-import { decode, encode } from "../../../../node/src/commands/etcd/wire.ts";
+} from "../../../../node/src/stateMachine/etcd/schema.ts";
+import { decode, encode } from "../../../../node/src/stateMachine/etcd/wire.ts";
 import { becomes } from "../../../lib/wait.ts";
 import { openGrpc } from "../load/etcd/connection.ts";
 import { frame, types, withPrefix } from "../load/etcd/frames.ts";

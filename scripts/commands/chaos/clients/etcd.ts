@@ -1,8 +1,8 @@
 /** Calls etcd's API through its JSON gateway. */
 import { request } from "node:http";
 import { createInterface } from "node:readline";
-import { create, type Message } from "../../../../node/src/commands/etcd/message.ts";
 import { fromJson, jsonSteps, toJson } from "../../../../node/src/http/etcd/json.ts";
+import { create, type Message } from "../../../../node/src/stateMachine/etcd/message.ts";
 import { finish } from "../../../../node/src/store/steps.ts";
 import { call } from "./call.ts";
 

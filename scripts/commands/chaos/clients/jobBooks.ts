@@ -1,11 +1,11 @@
 /** The cluster's records of jobs and workers, all as of one revision. */
 
-import * as schema from "../../../../node/src/commands/etcd/schema.ts";
 import type { z } from "../../../../node/src/framework/service.ts";
 import { block } from "../../../../node/src/services/events/tables.ts";
 import { happening, job } from "../../../../node/src/services/jobs/schema.ts";
 import { totals } from "../../../../node/src/services/jobs/totals.ts";
 import { change, worker } from "../../../../node/src/services/workers/schema.ts";
+import * as schema from "../../../../node/src/stateMachine/etcd/schema.ts";
 import { after, bytesOf, startingWith } from "../../../../node/src/store/bytes.ts";
 import { type SubjectNode, type Unseen, unseen } from "../../../testbed/subject.ts";
 import type { JobBooks } from "../judge/jobHistory.ts";

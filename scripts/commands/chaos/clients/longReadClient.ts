@@ -5,8 +5,8 @@
  * versions are forgotten by the compaction. A read of many ranges in one transaction takes a node many turns.
  */
 import { setTimeout as delay } from "node:timers/promises";
-import { create } from "../../../../node/src/commands/etcd/message.ts";
-import * as schema from "../../../../node/src/commands/etcd/schema.ts";
+import { create } from "../../../../node/src/stateMachine/etcd/message.ts";
+import * as schema from "../../../../node/src/stateMachine/etcd/schema.ts";
 import { bytesOf, startingWith } from "../../../../node/src/store/bytes.ts";
 import type { Random } from "../../../lib/random.ts";
 import { becomes } from "../../../lib/wait.ts";

@@ -3,8 +3,8 @@
  * node watches all keys, and moves on whenever its node falls silent.
  */
 import { setTimeout as delay } from "node:timers/promises";
-import { create } from "../../../../node/src/commands/etcd/message.ts";
-import * as schema from "../../../../node/src/commands/etcd/schema.ts";
+import { create } from "../../../../node/src/stateMachine/etcd/message.ts";
+import * as schema from "../../../../node/src/stateMachine/etcd/schema.ts";
 import { bytesOf } from "../../../../node/src/store/bytes.ts";
 import { firstRevision } from "../../../../node/src/store/keyspace.ts";
 import type { Random } from "../../../lib/random.ts";

@@ -1,6 +1,6 @@
 /** A client's transaction in etcd's terms, and its result. */
 
-import { create } from "../../../../node/src/commands/etcd/message.ts";
+import { create } from "../../../../node/src/stateMachine/etcd/message.ts";
 import {
   compare,
   deleteRangeRequest,
@@ -11,7 +11,7 @@ import {
   type TxnRequest,
   type TxnResponse,
   txnRequest,
-} from "../../../../node/src/commands/etcd/schema.ts";
+} from "../../../../node/src/stateMachine/etcd/schema.ts";
 import { bytesOf, startingWith } from "../../../../node/src/store/bytes.ts";
 import type { Random } from "../../../lib/random.ts";
 import type { Answer, Held, Transaction } from "../judge/storeHistory.ts";

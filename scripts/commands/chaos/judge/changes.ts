@@ -3,7 +3,7 @@
  * and the same at every member.
  */
 
-import type { Event as WatchEvent } from "../../../../node/src/commands/etcd/schema.ts";
+import type { Event as WatchEvent } from "../../../../node/src/stateMachine/etcd/schema.ts";
 import { decodeValue } from "../largeValues.ts";
 
 /** `value` is null where the key was deleted. */

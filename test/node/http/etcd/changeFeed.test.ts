@@ -2,10 +2,10 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import fc from "fast-check";
 import { expect, onTestFinished, test } from "vitest";
-import { type WatchResponse, watchRequest } from "../../../../node/src/commands/etcd/schema.ts";
 import { fromJson } from "../../../../node/src/http/etcd/json.ts";
 import { watch } from "../../../../node/src/http/etcd/watch.ts";
 import type { StoreAccess } from "../../../../node/src/runtime/service.ts";
+import { type WatchResponse, watchRequest } from "../../../../node/src/stateMachine/etcd/schema.ts";
 import { loneStore } from "../../../support/loneStore.ts";
 import { fixture } from "../fixture.ts";
 import { base64, client, patience } from "./client.ts";

@@ -1,18 +1,18 @@
 import { once } from "node:events";
 import { Agent, type IncomingMessage, request, ServerResponse } from "node:http";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { EtcdError } from "../../../../node/src/commands/etcd/errors.ts";
-import { create } from "../../../../node/src/commands/etcd/message.ts";
-import {
-  leaseGrantRequest,
-  leaseKeepAliveResponse,
-} from "../../../../node/src/commands/etcd/schema.ts";
-import { encode } from "../../../../node/src/commands/etcd/wire.ts";
 import { term } from "../../../../node/src/consensus/state/ids.ts";
 import { ClusterError } from "../../../../node/src/errors.ts";
 import type { CallFault } from "../../../../node/src/runtime/ports.ts";
 import type { StoreAccess } from "../../../../node/src/runtime/service.ts";
 import { createReplicated } from "../../../../node/src/runtime/state/replicated.ts";
+import { EtcdError } from "../../../../node/src/stateMachine/etcd/errors.ts";
+import { create } from "../../../../node/src/stateMachine/etcd/message.ts";
+import {
+  leaseGrantRequest,
+  leaseKeepAliveResponse,
+} from "../../../../node/src/stateMachine/etcd/schema.ts";
+import { encode } from "../../../../node/src/stateMachine/etcd/wire.ts";
 import { loneStore } from "../../../support/loneStore.ts";
 import { storeOptions } from "../../../support/raising.ts";
 import { host, nextAnswer, start } from "../wire.ts";

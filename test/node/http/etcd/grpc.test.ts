@@ -2,12 +2,12 @@
 import { once } from "node:events";
 import { type ClientHttp2Session, connect } from "node:http2";
 import { expect, onTestFinished, test } from "vitest";
-import { create, type Message } from "../../../../node/src/commands/etcd/message.ts";
-import * as schema from "../../../../node/src/commands/etcd/schema.ts";
-import { decode, encode } from "../../../../node/src/commands/etcd/wire.ts";
 import { healthRequest, healthResponse } from "../../../../node/src/http/etcd/health.ts";
 import { framed } from "../../../../node/src/http/etcd/messages.ts";
 import type { Service } from "../../../../node/src/runtime/service.ts";
+import { create, type Message } from "../../../../node/src/stateMachine/etcd/message.ts";
+import * as schema from "../../../../node/src/stateMachine/etcd/schema.ts";
+import { decode, encode } from "../../../../node/src/stateMachine/etcd/wire.ts";
 import { bytesOf } from "../../../../node/src/store/bytes.ts";
 import { converse } from "../../../fuzz/http/client.ts";
 import { loneStore } from "../../../support/loneStore.ts";

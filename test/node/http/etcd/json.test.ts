@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { create, type Message } from "../../../../node/src/commands/etcd/message.ts";
-import * as schema from "../../../../node/src/commands/etcd/schema.ts";
 import { jsonPieces, toJson } from "../../../../node/src/http/etcd/json.ts";
+import { create, type Message } from "../../../../node/src/stateMachine/etcd/message.ts";
+import * as schema from "../../../../node/src/stateMachine/etcd/schema.ts";
 import { bytesOf } from "../../../../node/src/store/bytes.ts";
 
 const header = create(schema.header, { revision: 7 });

@@ -1,8 +1,8 @@
 import { IncomingMessage, ServerResponse } from "node:http";
 import { Socket } from "node:net";
 import { expect, test, vi } from "vitest";
-import { message, text } from "../../../../node/src/commands/etcd/message.ts";
 import { answerInPieces, takerOf } from "../../../../node/src/http/etcd/jsonReply.ts";
+import { message, text } from "../../../../node/src/stateMachine/etcd/message.ts";
 import { patienceMs } from "../../../support/patience.ts";
 
 test(

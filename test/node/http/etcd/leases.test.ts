@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { leaseIdOf } from "../../../../node/src/commands/etcd/keyValues.ts";
+import { leaseIdOf } from "../../../../node/src/stateMachine/etcd/keyValues.ts";
 import { loneStore } from "../../../support/loneStore.ts";
 import { base64, client } from "./client.ts";
 

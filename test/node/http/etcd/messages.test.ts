@@ -1,12 +1,12 @@
 /** Messages in pieces, from clients that complete them and from others. */
 import { expect, test } from "vitest";
-import { create } from "../../../../node/src/commands/etcd/message.ts";
-import { putRequest } from "../../../../node/src/commands/etcd/schema.ts";
-import { encode } from "../../../../node/src/commands/etcd/wire.ts";
 import { failureOf } from "../../../../node/src/http/etcd/context.ts";
 import { createMessageReader, framed } from "../../../../node/src/http/etcd/messages.ts";
 import { createSendBacklog } from "../../../../node/src/http/etcd/sendBacklog.ts";
 import { close, newStream } from "../../../../node/src/http/http2/stream.ts";
+import { create } from "../../../../node/src/stateMachine/etcd/message.ts";
+import { putRequest } from "../../../../node/src/stateMachine/etcd/schema.ts";
+import { encode } from "../../../../node/src/stateMachine/etcd/wire.ts";
 import { bytesOf } from "../../../../node/src/store/bytes.ts";
 import { wireFrom } from "../http2/wireFrom.ts";
 

@@ -1,11 +1,11 @@
 /** Puts as they arrive over gRPC. Only the leader reads them. */
 import { expect, test } from "vitest";
-import { codes } from "../../../../node/src/commands/etcd/errors.ts";
-import { create } from "../../../../node/src/commands/etcd/message.ts";
-import { putRequest, putResponse } from "../../../../node/src/commands/etcd/schema.ts";
-import { decode, encode } from "../../../../node/src/commands/etcd/wire.ts";
 import { type Call, failureOf, headerOf } from "../../../../node/src/http/etcd/context.ts";
 import { put } from "../../../../node/src/http/etcd/put.ts";
+import { codes } from "../../../../node/src/stateMachine/etcd/errors.ts";
+import { create } from "../../../../node/src/stateMachine/etcd/message.ts";
+import { putRequest, putResponse } from "../../../../node/src/stateMachine/etcd/schema.ts";
+import { decode, encode } from "../../../../node/src/stateMachine/etcd/wire.ts";
 import { bytesOf } from "../../../../node/src/store/bytes.ts";
 import { loneStore } from "../../../support/loneStore.ts";
 import { fixture } from "../fixture.ts";

@@ -1,10 +1,10 @@
 /** Transactions that go to the leader, and whose answers come back, without being encoded again. */
 import { expect, test } from "vitest";
-import { create } from "../../../../node/src/commands/etcd/message.ts";
-import * as schema from "../../../../node/src/commands/etcd/schema.ts";
-import { decode, encode } from "../../../../node/src/commands/etcd/wire.ts";
 import type { Call } from "../../../../node/src/http/etcd/context.ts";
 import { methods } from "../../../../node/src/http/etcd/methods.ts";
+import { create } from "../../../../node/src/stateMachine/etcd/message.ts";
+import * as schema from "../../../../node/src/stateMachine/etcd/schema.ts";
+import { decode, encode } from "../../../../node/src/stateMachine/etcd/wire.ts";
 import { bytesOf } from "../../../../node/src/store/bytes.ts";
 import { loneStore } from "../../../support/loneStore.ts";
 import { fixture } from "../fixture.ts";

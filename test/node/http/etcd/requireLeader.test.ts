@@ -2,10 +2,10 @@
 import { once } from "node:events";
 import { connect, type IncomingHttpHeaders } from "node:http2";
 import { expect, onTestFinished, test } from "vitest";
-import { create } from "../../../../node/src/commands/etcd/message.ts";
-import * as schema from "../../../../node/src/commands/etcd/schema.ts";
-import { encode } from "../../../../node/src/commands/etcd/wire.ts";
 import { framed } from "../../../../node/src/http/etcd/messages.ts";
+import { create } from "../../../../node/src/stateMachine/etcd/message.ts";
+import * as schema from "../../../../node/src/stateMachine/etcd/schema.ts";
+import { encode } from "../../../../node/src/stateMachine/etcd/wire.ts";
 import { bytesOf } from "../../../../node/src/store/bytes.ts";
 import { host, start } from "../wire.ts";
 

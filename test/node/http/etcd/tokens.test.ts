@@ -1,9 +1,9 @@
 /** Tokens become invalid together with what they are based on. */
 import { expect, test } from "vitest";
-import { secretKey } from "../../../../node/src/commands/etcd/rights.ts";
 import { createApp } from "../../../../node/src/http/app.ts";
 import { giveTokenTo, identify } from "../../../../node/src/http/etcd/tokens.ts";
 import { CallError } from "../../../../node/src/runtime/calls/calls.ts";
+import { secretKey } from "../../../../node/src/stateMachine/etcd/rights.ts";
 import { loneStore } from "../../../support/loneStore.ts";
 import { fixture } from "../fixture.ts";
 import { base64, client, patience } from "./client.ts";

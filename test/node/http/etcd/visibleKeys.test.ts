@@ -1,7 +1,7 @@
 /** The cluster's own keys as clients meet them: only when they name them. */
 import fc from "fast-check";
 import { expect, onTestFinished, test } from "vitest";
-import { visibleIn } from "../../../../node/src/commands/etcd/visibleKeys.ts";
+import { visibleIn } from "../../../../node/src/stateMachine/etcd/visibleKeys.ts";
 import { after, bytesOf, isWithin } from "../../../../node/src/store/bytes.ts";
 import { base64, client, patience } from "./client.ts";
 

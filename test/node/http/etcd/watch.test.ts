@@ -1,9 +1,9 @@
 import { expect, onTestFinished, test } from "vitest";
-import { create } from "../../../../node/src/commands/etcd/message.ts";
-import { watchCreateRequest, watchRequest } from "../../../../node/src/commands/etcd/schema.ts";
 import { fromJson } from "../../../../node/src/http/etcd/json.ts";
 import { watch } from "../../../../node/src/http/etcd/watch.ts";
 import { eventsFor } from "../../../../node/src/http/etcd/watchEvents.ts";
+import { create } from "../../../../node/src/stateMachine/etcd/message.ts";
+import { watchCreateRequest, watchRequest } from "../../../../node/src/stateMachine/etcd/schema.ts";
 import { bytesOf, noBytes } from "../../../../node/src/store/bytes.ts";
 import { deleteKeys, put } from "../../../../node/src/store/keyspace.ts";
 import { finish } from "../../../../node/src/store/steps.ts";

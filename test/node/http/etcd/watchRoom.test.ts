@@ -1,9 +1,9 @@
 import { expect, onTestFinished, test } from "vitest";
-import { type WatchResponse, watchRequest } from "../../../../node/src/commands/etcd/schema.ts";
 import { createAnswerRoom } from "../../../../node/src/http/etcd/answerRoom.ts";
 import { fromJson } from "../../../../node/src/http/etcd/json.ts";
 import { createOutbox } from "../../../../node/src/http/etcd/outbox.ts";
 import { watch } from "../../../../node/src/http/etcd/watch.ts";
+import { type WatchResponse, watchRequest } from "../../../../node/src/stateMachine/etcd/schema.ts";
 import { loneStore } from "../../../support/loneStore.ts";
 import { fixture } from "../fixture.ts";
 import { base64, client, patience } from "./client.ts";

@@ -1,10 +1,10 @@
 import { expect, test } from "vitest";
-import { commandBytesMax } from "../../../../node/src/commands/limits.ts";
 import { term } from "../../../../node/src/consensus/state/ids.ts";
 import { guardService } from "../../../../node/src/http/load/guard.ts";
 import { CallError } from "../../../../node/src/runtime/calls/calls.ts";
 import type { CallFault } from "../../../../node/src/runtime/ports.ts";
 import type { Placed, Service } from "../../../../node/src/runtime/service.ts";
+import { commandBytesMax } from "../../../../node/src/stateMachine/limits.ts";
 import { bytesOf } from "../../../../node/src/store/bytes.ts";
 
 /** Every wait is too long, and every call is an interval of its own. So each call that counts narrows the window. */

@@ -1,12 +1,12 @@
 import { gzipSync } from "node:zlib";
 import { expect, test } from "vitest";
-import { commandBytesMax } from "../../../../node/src/commands/limits.ts";
 import { createApp } from "../../../../node/src/http/app.ts";
 import { answerJson } from "../../../../node/src/http/message/answer.ts";
 import { answerProblem, problems } from "../../../../node/src/http/message/problem.ts";
 import { CallError } from "../../../../node/src/runtime/calls/calls.ts";
 import type { CallFault } from "../../../../node/src/runtime/ports.ts";
 import type { ReceiptFault } from "../../../../node/src/runtime/proofs/receipts.ts";
+import { commandBytesMax } from "../../../../node/src/stateMachine/limits.ts";
 import { failing, fixture, leaderUrl } from "../fixture.ts";
 
 type Document = { code: string; detail: string; status: number; outcome: string; leader?: string };

@@ -1,6 +1,4 @@
 import { expect, test } from "vitest";
-import { counterKey } from "../../../../node/src/commands/counter.ts";
-import { EtcdError } from "../../../../node/src/commands/etcd/errors.ts";
 import { mandate, term } from "../../../../node/src/consensus/state/ids.ts";
 import { boot, type Replica } from "../../../../node/src/consensus/state/replica.ts";
 import { createService } from "../../../../node/src/runtime/calls/answers.ts";
@@ -12,6 +10,8 @@ import { newNodeState } from "../../../../node/src/runtime/nodeState.ts";
 import type { PeerResponse, Peers } from "../../../../node/src/runtime/ports.ts";
 import type { Query, Service } from "../../../../node/src/runtime/service.ts";
 import { createReplicated } from "../../../../node/src/runtime/state/replicated.ts";
+import { counterKey } from "../../../../node/src/stateMachine/counter.ts";
+import { EtcdError } from "../../../../node/src/stateMachine/etcd/errors.ts";
 import { versionAt } from "../../../../node/src/store/keyspace.ts";
 import { raising, storeOptions } from "../../../support/raising.ts";
 import { a, b, c } from "../../consensus/boots.ts";

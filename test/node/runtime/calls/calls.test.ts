@@ -1,5 +1,4 @@
 import { expect, test } from "vitest";
-import type { Outcome } from "../../../../node/src/commands/outcome.ts";
 import type { Ticket } from "../../../../node/src/consensus/input.ts";
 import { type Entry, makeEntry } from "../../../../node/src/consensus/state/entry.ts";
 import {
@@ -11,6 +10,7 @@ import {
   term,
 } from "../../../../node/src/consensus/state/ids.ts";
 import { type CallError, createCalls } from "../../../../node/src/runtime/calls/calls.ts";
+import type { Outcome } from "../../../../node/src/stateMachine/outcome.ts";
 import { sha256Chain } from "../../../../node/src/storage/digest.ts";
 
 const limits = { commandMsMax: 1_000, readMsMax: 500, waitingMax: 3 };

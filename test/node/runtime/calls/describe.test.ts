@@ -1,7 +1,7 @@
 /** What the log shows, and to whom. */
 import { expect, test } from "vitest";
-import { allLeases } from "../../../../node/src/commands/etcd/leases.ts";
 import { describePayload } from "../../../../node/src/runtime/calls/describe.ts";
+import { allLeases } from "../../../../node/src/stateMachine/etcd/leases.ts";
 import { makeSalt, sha256Bytes } from "../../../../node/src/storage/digest.ts";
 import { bytesOf, noBytes } from "../../../../node/src/store/bytes.ts";
 import { encodeWrites, type Write } from "../../../../node/src/store/writes.ts";

@@ -1,5 +1,4 @@
 import { expect, test } from "vitest";
-import type { Request } from "../../../../node/src/commands/request.ts";
 import { term } from "../../../../node/src/consensus/state/ids.ts";
 import { CallError } from "../../../../node/src/runtime/calls/calls.ts";
 import {
@@ -8,6 +7,7 @@ import {
   keepAliveCommand,
 } from "../../../../node/src/runtime/calls/keepAliveBatches.ts";
 import type { PeerResponse } from "../../../../node/src/runtime/ports.ts";
+import type { Request } from "../../../../node/src/stateMachine/request.ts";
 
 const commands = Array.from({ length: 300 }, (_, at) => String.fromCharCode(8, at % 256, at >> 8));
 const echo = async ({ command }: Request) => ({ index: 5, term: term(2), result: command });

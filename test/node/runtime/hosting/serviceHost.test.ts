@@ -1,11 +1,11 @@
 import { expect, test } from "vitest";
-import { encodeRequest } from "../../../../node/src/commands/request.ts";
-import { createStateMachine } from "../../../../node/src/commands/stateMachine.ts";
 import { term } from "../../../../node/src/consensus/state/ids.ts";
 import { callOf, handlersOf, requestFor } from "../../../../node/src/framework/command.ts";
 import { service, table, z } from "../../../../node/src/framework/service.ts";
 import { withDeadline } from "../../../../node/src/runtime/hosting/deadline.ts";
 import { serviceAtWork, serviceHost } from "../../../../node/src/runtime/hosting/serviceHost.ts";
+import { encodeRequest } from "../../../../node/src/stateMachine/request.ts";
+import { createStateMachine } from "../../../../node/src/stateMachine/stateMachine.ts";
 import { finish } from "../../../../node/src/store/steps.ts";
 import { storeOptions } from "../../../support/raising.ts";
 

@@ -1,5 +1,4 @@
 import { expect, test } from "vitest";
-import { counterKey } from "../../../../node/src/commands/counter.ts";
 import type { Checkpoint } from "../../../../node/src/consensus/checkpoints/checkpoint.ts";
 import { type Entry, makeEntry } from "../../../../node/src/consensus/state/entry.ts";
 import { type Hash, noHash, term } from "../../../../node/src/consensus/state/ids.ts";
@@ -8,6 +7,7 @@ import { createCertificates } from "../../../../node/src/runtime/proofs/certific
 import { proofSchema, stateProofIn, written } from "../../../../node/src/runtime/proofs/proof.ts";
 import { createProofs } from "../../../../node/src/runtime/proofs/proofs.ts";
 import { createReplicated } from "../../../../node/src/runtime/state/replicated.ts";
+import { counterKey } from "../../../../node/src/stateMachine/counter.ts";
 import { makeSalt, sha256Bytes, sha256Chain } from "../../../../node/src/storage/digest.ts";
 import { bytesOf, noBytes } from "../../../../node/src/store/bytes.ts";
 import { stateHashOf } from "../../../../node/src/store/stateHash.ts";

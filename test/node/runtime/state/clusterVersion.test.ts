@@ -1,9 +1,12 @@
 import { expect, test } from "vitest";
-import { clusterVersionIn, raiseRequest } from "../../../../node/src/commands/clusterVersion.ts";
-import { lookupIn } from "../../../../node/src/commands/etcd/rights.ts";
-import { createStateMachine } from "../../../../node/src/commands/stateMachine.ts";
 import { type Mandate, term } from "../../../../node/src/consensus/state/ids.ts";
 import { createVersionRaiser } from "../../../../node/src/runtime/state/clusterVersion.ts";
+import {
+  clusterVersionIn,
+  raiseRequest,
+} from "../../../../node/src/stateMachine/clusterVersion.ts";
+import { lookupIn } from "../../../../node/src/stateMachine/etcd/rights.ts";
+import { createStateMachine } from "../../../../node/src/stateMachine/stateMachine.ts";
 import { payloadOf, storeOptions } from "../../../support/raising.ts";
 import { a, b, c } from "../../consensus/boots.ts";
 import {

@@ -1,18 +1,18 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { create, type Message } from "../../../../node/src/commands/etcd/message.ts";
-import * as schema from "../../../../node/src/commands/etcd/schema.ts";
-import { decode, encodeText } from "../../../../node/src/commands/etcd/wire.ts";
-import { encodeRequest } from "../../../../node/src/commands/request.ts";
-import {
-  type CommandEntry,
-  createStateMachine,
-  type StateMachine,
-} from "../../../../node/src/commands/stateMachine.ts";
 import type { Ticket } from "../../../../node/src/consensus/input.ts";
 import { term } from "../../../../node/src/consensus/state/ids.ts";
 import type { Replica } from "../../../../node/src/consensus/state/replica.ts";
 import { createExecutor } from "../../../../node/src/runtime/state/executor.ts";
+import { create, type Message } from "../../../../node/src/stateMachine/etcd/message.ts";
+import * as schema from "../../../../node/src/stateMachine/etcd/schema.ts";
+import { decode, encodeText } from "../../../../node/src/stateMachine/etcd/wire.ts";
+import { encodeRequest } from "../../../../node/src/stateMachine/request.ts";
+import {
+  type CommandEntry,
+  createStateMachine,
+  type StateMachine,
+} from "../../../../node/src/stateMachine/stateMachine.ts";
 import { bytesOf, startingWith } from "../../../../node/src/store/bytes.ts";
 import { visitKeys } from "../../../../node/src/store/keyspace.ts";
 import { finish } from "../../../../node/src/store/steps.ts";

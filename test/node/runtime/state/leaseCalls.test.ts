@@ -1,20 +1,20 @@
 /** Keep-alives and time-to-live without a log entry, on leaders that share one log. */
 import fc from "fast-check";
 import { beforeEach, expect, test, vi } from "vitest";
-import { create } from "../../../../node/src/commands/etcd/message.ts";
-import { lookupIn, withOutside } from "../../../../node/src/commands/etcd/rights.ts";
-import * as schema from "../../../../node/src/commands/etcd/schema.ts";
-import { decode, encodeText } from "../../../../node/src/commands/etcd/wire.ts";
-import { decodeRequest, type Request } from "../../../../node/src/commands/request.ts";
-import {
-  type CommandEntry,
-  createStateMachine,
-} from "../../../../node/src/commands/stateMachine.ts";
 import { mandate, term } from "../../../../node/src/consensus/state/ids.ts";
 import { CallError } from "../../../../node/src/runtime/calls/calls.ts";
 import type { Read } from "../../../../node/src/runtime/service.ts";
 import { withLeaseCalls } from "../../../../node/src/runtime/state/leaseCalls.ts";
 import { createLeaseClock } from "../../../../node/src/runtime/state/leaseClock.ts";
+import { create } from "../../../../node/src/stateMachine/etcd/message.ts";
+import { lookupIn, withOutside } from "../../../../node/src/stateMachine/etcd/rights.ts";
+import * as schema from "../../../../node/src/stateMachine/etcd/schema.ts";
+import { decode, encodeText } from "../../../../node/src/stateMachine/etcd/wire.ts";
+import { decodeRequest, type Request } from "../../../../node/src/stateMachine/request.ts";
+import {
+  type CommandEntry,
+  createStateMachine,
+} from "../../../../node/src/stateMachine/stateMachine.ts";
 import { bytesOf } from "../../../../node/src/store/bytes.ts";
 import { bytesIn } from "../../../../node/src/store/codec.ts";
 import { storeOptions } from "../../../support/raising.ts";

@@ -1,15 +1,4 @@
 import { expect, test } from "vitest";
-import { create } from "../../../../node/src/commands/etcd/message.ts";
-import { lookupIn } from "../../../../node/src/commands/etcd/rights.ts";
-import {
-  leaseGrantRequest,
-  leaseKeepAliveRequest,
-  leaseKeepAliveResponse,
-  leaseRevokeRequest,
-} from "../../../../node/src/commands/etcd/schema.ts";
-import { decode, encode } from "../../../../node/src/commands/etcd/wire.ts";
-import { encodeRequest } from "../../../../node/src/commands/request.ts";
-import { createStateMachine } from "../../../../node/src/commands/stateMachine.ts";
 import {
   bootKey,
   type Mandate,
@@ -18,6 +7,17 @@ import {
 } from "../../../../node/src/consensus/state/ids.ts";
 import type { Serving } from "../../../../node/src/runtime/calls/leading.ts";
 import { createLeaseClock } from "../../../../node/src/runtime/state/leaseClock.ts";
+import { create } from "../../../../node/src/stateMachine/etcd/message.ts";
+import { lookupIn } from "../../../../node/src/stateMachine/etcd/rights.ts";
+import {
+  leaseGrantRequest,
+  leaseKeepAliveRequest,
+  leaseKeepAliveResponse,
+  leaseRevokeRequest,
+} from "../../../../node/src/stateMachine/etcd/schema.ts";
+import { decode, encode } from "../../../../node/src/stateMachine/etcd/wire.ts";
+import { encodeRequest } from "../../../../node/src/stateMachine/request.ts";
+import { createStateMachine } from "../../../../node/src/stateMachine/stateMachine.ts";
 import { payloadOf, storeOptions } from "../../../support/raising.ts";
 
 const ID = 7n;

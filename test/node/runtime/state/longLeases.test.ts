@@ -1,17 +1,17 @@
 /** The time of leases across changes of leader. All leaders share one log, and each has a clock of its own. */
 import fc from "fast-check";
 import { beforeEach, expect, test, vi } from "vitest";
-import { create } from "../../../../node/src/commands/etcd/message.ts";
-import { lookupIn } from "../../../../node/src/commands/etcd/rights.ts";
-import * as schema from "../../../../node/src/commands/etcd/schema.ts";
-import { decode, encodeText } from "../../../../node/src/commands/etcd/wire.ts";
-import { encodeRequest } from "../../../../node/src/commands/request.ts";
+import { mandate, term } from "../../../../node/src/consensus/state/ids.ts";
+import { createLeaseClock } from "../../../../node/src/runtime/state/leaseClock.ts";
+import { create } from "../../../../node/src/stateMachine/etcd/message.ts";
+import { lookupIn } from "../../../../node/src/stateMachine/etcd/rights.ts";
+import * as schema from "../../../../node/src/stateMachine/etcd/schema.ts";
+import { decode, encodeText } from "../../../../node/src/stateMachine/etcd/wire.ts";
+import { encodeRequest } from "../../../../node/src/stateMachine/request.ts";
 import {
   type CommandEntry,
   createStateMachine,
-} from "../../../../node/src/commands/stateMachine.ts";
-import { mandate, term } from "../../../../node/src/consensus/state/ids.ts";
-import { createLeaseClock } from "../../../../node/src/runtime/state/leaseClock.ts";
+} from "../../../../node/src/stateMachine/stateMachine.ts";
 import { bytesIn } from "../../../../node/src/store/codec.ts";
 import { finish } from "../../../../node/src/store/steps.ts";
 import { encodeWrites } from "../../../../node/src/store/writes.ts";

@@ -1,11 +1,11 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { expect, test } from "vitest";
+import { type Hash, hash, term } from "../../../../node/src/consensus/state/ids.ts";
+import { createMarks } from "../../../../node/src/runtime/state/marks.ts";
 import {
   createStateMachine,
   type StateMachine,
-} from "../../../../node/src/commands/stateMachine.ts";
-import { type Hash, hash, term } from "../../../../node/src/consensus/state/ids.ts";
-import { createMarks } from "../../../../node/src/runtime/state/marks.ts";
+} from "../../../../node/src/stateMachine/stateMachine.ts";
 import { makeSalt, sha256Bytes } from "../../../../node/src/storage/digest.ts";
 import { bytesOf, noBytes } from "../../../../node/src/store/bytes.ts";
 import { stateHashOf } from "../../../../node/src/store/stateHash.ts";

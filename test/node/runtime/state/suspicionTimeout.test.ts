@@ -1,9 +1,9 @@
 /** How long a replica tolerates a silent leader, once the cluster has decided on it. */
 import { expect, test } from "vitest";
-import { suspectAfterKey } from "../../../../node/src/commands/suspicionTimeout.ts";
 import type { Replica, Setup } from "../../../../node/src/consensus/state/replica.ts";
 import { step } from "../../../../node/src/consensus/step.ts";
 import { createSuspicionTimeout } from "../../../../node/src/runtime/state/suspicionTimeout.ts";
+import { suspectAfterKey } from "../../../../node/src/stateMachine/suspicionTimeout.ts";
 import { bytesOf, noBytes } from "../../../../node/src/store/bytes.ts";
 import { put } from "../../../../node/src/store/keyspace.ts";
 import { emptyStore, momentOf } from "../../../../node/src/store/store.ts";

@@ -1,12 +1,12 @@
 /** After a restart no value is cached. Calls of etcd's API must wait for the disk, and never read it themselves. */
 import fc from "fast-check";
 import { afterEach, expect, test, vi } from "vitest";
-import { create } from "../../../../node/src/commands/etcd/message.ts";
-import { range } from "../../../../node/src/commands/etcd/range.ts";
-import * as schema from "../../../../node/src/commands/etcd/schema.ts";
-import { decode, encode, encodeParts } from "../../../../node/src/commands/etcd/wire.ts";
 import { readingAt } from "../../../../node/src/http/etcd/methods.ts";
 import { startReadAhead } from "../../../../node/src/http/etcd/readAhead.ts";
+import { create } from "../../../../node/src/stateMachine/etcd/message.ts";
+import { range } from "../../../../node/src/stateMachine/etcd/range.ts";
+import * as schema from "../../../../node/src/stateMachine/etcd/schema.ts";
+import { decode, encode, encodeParts } from "../../../../node/src/stateMachine/etcd/wire.ts";
 import { FileReader } from "../../../../node/src/storage/storeFiles/dataFile.ts";
 import { createValueCache } from "../../../../node/src/storage/storeFiles/valueCache.ts";
 import { bytesOf } from "../../../../node/src/store/bytes.ts";

@@ -1,13 +1,6 @@
 /** A state machine with its journal and files in a real directory, without the protocol. */
 import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { raiseRequest, withManifests } from "../../../../node/src/commands/clusterVersion.ts";
-import { create } from "../../../../node/src/commands/etcd/message.ts";
-import * as schema from "../../../../node/src/commands/etcd/schema.ts";
-import { decode, encodeText } from "../../../../node/src/commands/etcd/wire.ts";
-import type { Quota } from "../../../../node/src/commands/quota.ts";
-import { encodeRequest } from "../../../../node/src/commands/request.ts";
-import { createStateMachine } from "../../../../node/src/commands/stateMachine.ts";
 import { hash, term } from "../../../../node/src/consensus/state/ids.ts";
 import type { Snapshot } from "../../../../node/src/consensus/state/snapshot.ts";
 import { inTurns } from "../../../../node/src/runtime/lib/inTurns.ts";
@@ -16,6 +9,13 @@ import {
   answerFileRequest,
   createFileClient,
 } from "../../../../node/src/runtime/state/fileRequests.ts";
+import { raiseRequest, withManifests } from "../../../../node/src/stateMachine/clusterVersion.ts";
+import { create } from "../../../../node/src/stateMachine/etcd/message.ts";
+import * as schema from "../../../../node/src/stateMachine/etcd/schema.ts";
+import { decode, encodeText } from "../../../../node/src/stateMachine/etcd/wire.ts";
+import type { Quota } from "../../../../node/src/stateMachine/quota.ts";
+import { encodeRequest } from "../../../../node/src/stateMachine/request.ts";
+import { createStateMachine } from "../../../../node/src/stateMachine/stateMachine.ts";
 import type { JournalOptions } from "../../../../node/src/storage/journal.ts";
 import { bytesOf, startingWith } from "../../../../node/src/store/bytes.ts";
 import { bytesIn } from "../../../../node/src/store/codec.ts";

@@ -2,7 +2,7 @@ import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { createStateMachine } from "../../../../node/src/commands/stateMachine.ts";
+import { createStateMachine } from "../../../../node/src/stateMachine/stateMachine.ts";
 import { realDisk } from "../../../../node/src/storage/disk.ts";
 import { parseManifest } from "../../../../node/src/storage/storeFiles/manifest.ts";
 import { finish } from "../../../../node/src/store/steps.ts";

@@ -17,7 +17,6 @@ import { type PrivateKeyAccount, privateKeyToAccount } from "viem/accounts";
 import { foundry } from "viem/chains";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { membershipAbi } from "../../../../node/src/chain/abi/membership.abi.ts";
-import { counterKey } from "../../../../node/src/commands/counter.ts";
 import {
   emptyFrontier,
   extend,
@@ -28,6 +27,7 @@ import {
 import { type Entry, makeEntry } from "../../../../node/src/consensus/state/entry.ts";
 import { noHash, term } from "../../../../node/src/consensus/state/ids.ts";
 import type { Proof } from "../../../../node/src/runtime/proofs/proof.ts";
+import { counterKey } from "../../../../node/src/stateMachine/counter.ts";
 import { sha256Chain, sha256Tree } from "../../../../node/src/storage/digest.ts";
 import { membershipBytecode } from "../../../../scripts/testbed/chain/membership.bytecode.ts";
 import {

@@ -2,7 +2,7 @@
 import { mkdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { beforeAll, expect, test } from "vitest";
-import { counterKey } from "../../../../node/src/commands/counter.ts";
+import { counterKey } from "../../../../node/src/stateMachine/counter.ts";
 import { layoutOf } from "../../../../scripts/testbed/cluster/layout.ts";
 import type { ClusterRecord } from "../../../../scripts/testbed/cluster/record.ts";
 import { sharedFolder } from "../../../support/folders.ts";

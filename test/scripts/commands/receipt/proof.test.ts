@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { counterKey } from "../../../../node/src/commands/counter.ts";
 import type { Proof } from "../../../../node/src/runtime/proofs/proof.ts";
+import { counterKey } from "../../../../node/src/stateMachine/counter.ts";
 import { isProof, verifyProof } from "../../../../scripts/commands/receipt/proof.ts";
 import { proofOf, receiptOf, roster } from "./samples.ts";
 

@@ -1,13 +1,13 @@
 /** A receipt as returned by a node, and the roster to check it against. */
 
 import { createCheckpointSignerRecoverer } from "../../../../node/src/chain/signed/checkpointTypedData.ts";
-import { createStateMachine } from "../../../../node/src/commands/stateMachine.ts";
 import { hash, term } from "../../../../node/src/consensus/state/ids.ts";
 import type { Replica } from "../../../../node/src/consensus/state/replica.ts";
 import { createCertificates } from "../../../../node/src/runtime/proofs/certificates.ts";
 import { type Proof, written } from "../../../../node/src/runtime/proofs/proof.ts";
 import type { Receipt } from "../../../../node/src/runtime/proofs/receipt.ts";
 import { createReceipts } from "../../../../node/src/runtime/proofs/receipts.ts";
+import { createStateMachine } from "../../../../node/src/stateMachine/stateMachine.ts";
 import { bytesOf } from "../../../../node/src/store/bytes.ts";
 import { finish } from "../../../../node/src/store/steps.ts";
 import type { SavedRoster } from "../../../../scripts/commands/receipt/roster.ts";

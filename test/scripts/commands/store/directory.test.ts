@@ -2,7 +2,7 @@
 import { cp, mkdtemp, readdir, readFile, rm, truncate, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { beforeAll, expect, test } from "vitest";
-import { raiseRequest, withManifests } from "../../../../node/src/commands/clusterVersion.ts";
+import { raiseRequest, withManifests } from "../../../../node/src/stateMachine/clusterVersion.ts";
 import { lockDirectory } from "../../../../node/src/storage/lock.ts";
 import { readSaved, writeSaved } from "../../../../scripts/commands/store/file.ts";
 import { stepsOf } from "../../../../scripts/commands/store/formerCounter.ts";

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { rangeRequest, txnRequest } from "../../../../node/src/commands/etcd/schema.ts";
-import { decode, encode } from "../../../../node/src/commands/etcd/wire.ts";
 import { calls } from "../../../../node/src/http/etcd/api.ts";
+import { rangeRequest, txnRequest } from "../../../../node/src/stateMachine/etcd/schema.ts";
+import { decode, encode } from "../../../../node/src/stateMachine/etcd/wire.ts";
 import { largestMessages } from "../../../../scripts/testbed/largestCalls/largestMessages.ts";
 
 test("every method has messages that its reader takes", () => {

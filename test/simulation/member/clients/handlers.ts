@@ -1,9 +1,10 @@
 /** Passes the plain requests of the clients to the node's handlers of etcd's API, in place of gRPC. */
-import { create } from "../../../../node/src/commands/etcd/message.ts";
-import * as schema from "../../../../node/src/commands/etcd/schema.ts";
+
 import { calls } from "../../../../node/src/http/etcd/api.ts";
 import { type Call, failureOf } from "../../../../node/src/http/etcd/context.ts";
 import { begin, streams } from "../../../../node/src/http/etcd/streams.ts";
+import { create } from "../../../../node/src/stateMachine/etcd/message.ts";
+import * as schema from "../../../../node/src/stateMachine/etcd/schema.ts";
 import { bytesOf } from "../../../../node/src/store/bytes.ts";
 import {
   type Compare,

@@ -1,8 +1,9 @@
 /** The machines of a simulated cluster: each has a disk, and runs one process at a time. */
-import { newestVersion } from "../../../../node/src/commands/clusterVersion.ts";
+
 import { type Boot, bootKey } from "../../../../node/src/consensus/state/ids.ts";
 import type { Member } from "../../../../node/src/runtime/member.ts";
 import { exitReplaced } from "../../../../node/src/runtime/perform.ts";
+import { newestVersion } from "../../../../node/src/stateMachine/clusterVersion.ts";
 import { letterAt, memberAt } from "../../names.ts";
 import { Violation } from "../../oracle/violation.ts";
 import type { Scenario } from "../scenario.ts";

@@ -4,11 +4,12 @@
  * It also reports the three decisions that etcd's API leaves to the server: when a lease expires, when history is
  * compacted to save memory, and when the store is full. The oracle checks that each was allowed.
  */
-import { leaseRevokeRequest } from "../../../../node/src/commands/etcd/schema.ts";
-import { decode } from "../../../../node/src/commands/etcd/wire.ts";
-import { decodeRequest, type Request } from "../../../../node/src/commands/request.ts";
+
 import type { Entry } from "../../../../node/src/consensus/state/entry.ts";
 import type { Member } from "../../../../node/src/runtime/member.ts";
+import { leaseRevokeRequest } from "../../../../node/src/stateMachine/etcd/schema.ts";
+import { decode } from "../../../../node/src/stateMachine/etcd/wire.ts";
+import { decodeRequest, type Request } from "../../../../node/src/stateMachine/request.ts";
 import { decodeOpenWrites } from "../../../../node/src/store/writes.ts";
 import { Violation } from "../../oracle/violation.ts";
 import { outside, post } from "../system/scheduler.ts";

@@ -1,7 +1,7 @@
 /** Leases that nobody renews, granted one after another while others put keys. */
 import { setTimeout as delay } from "node:timers/promises";
-import { watchResponse } from "../../../../../node/src/commands/etcd/schema.ts";
-import { decode } from "../../../../../node/src/commands/etcd/wire.ts";
+import { watchResponse } from "../../../../../node/src/stateMachine/etcd/schema.ts";
+import { decode } from "../../../../../node/src/stateMachine/etcd/wire.ts";
 import { becomes } from "../../../../lib/wait.ts";
 import type { ClosedLoopResult } from "../closedLoop.ts";
 import { latenciesOf } from "../openLoop.ts";

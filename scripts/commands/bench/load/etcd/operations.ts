@@ -1,5 +1,5 @@
 /** The benchmark's requests, built before it begins: keys of 32 bytes, values of 100. */
-import { create } from "../../../../../node/src/commands/etcd/message.ts";
+import { create } from "../../../../../node/src/stateMachine/etcd/message.ts";
 import {
   compare,
   leaseGrantRequest,
@@ -9,8 +9,8 @@ import {
   txnRequest,
   watchCreateRequest,
   watchRequest,
-} from "../../../../../node/src/commands/etcd/schema.ts";
-import { encode } from "../../../../../node/src/commands/etcd/wire.ts";
+} from "../../../../../node/src/stateMachine/etcd/schema.ts";
+import { encode } from "../../../../../node/src/stateMachine/etcd/wire.ts";
 import { bytesOf, noBytes, startingWith } from "../../../../../node/src/store/bytes.ts";
 import { streamBody, unaryBody } from "./connection.ts";
 

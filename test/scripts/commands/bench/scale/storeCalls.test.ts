@@ -3,15 +3,15 @@ import { once } from "node:events";
 import { createServer } from "node:http2";
 import type { AddressInfo } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
-import { create } from "../../../../../node/src/commands/etcd/message.ts";
+import { create } from "../../../../../node/src/stateMachine/etcd/message.ts";
 import {
   keyValue,
   putRequest,
   rangeRequest,
   rangeResponse,
   txnRequest,
-} from "../../../../../node/src/commands/etcd/schema.ts";
-import { decode, encode } from "../../../../../node/src/commands/etcd/wire.ts";
+} from "../../../../../node/src/stateMachine/etcd/schema.ts";
+import { decode, encode } from "../../../../../node/src/stateMachine/etcd/wire.ts";
 import type { Bytes } from "../../../../../node/src/store/bytes.ts";
 import { prefixBytes, withPrefix } from "../../../../../scripts/commands/bench/load/etcd/frames.ts";
 import { paths } from "../../../../../scripts/commands/bench/load/etcd/operations.ts";

@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { create } from "../../../../node/src/commands/etcd/message.ts";
+import { create } from "../../../../node/src/stateMachine/etcd/message.ts";
 import {
   header,
   keyValue,
@@ -10,8 +10,8 @@ import {
   responseOp,
   txnRequest,
   txnResponse,
-} from "../../../../node/src/commands/etcd/schema.ts";
-import { decode, encode, encodeSteps } from "../../../../node/src/commands/etcd/wire.ts";
+} from "../../../../node/src/stateMachine/etcd/schema.ts";
+import { decode, encode, encodeSteps } from "../../../../node/src/stateMachine/etcd/wire.ts";
 import { bytesOf } from "../../../../node/src/store/bytes.ts";
 
 const putOf = (length: number) =>

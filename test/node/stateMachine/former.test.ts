@@ -1,10 +1,13 @@
 /** What version 0.1 wrote, byte for byte. A cluster that ran it continues from there. */
 import { expect, test } from "vitest";
-import { raiseRequest } from "../../../node/src/commands/clusterVersion.ts";
-import { counterKey, countOf } from "../../../node/src/commands/counter.ts";
-import { encodeIncrement } from "../../../node/src/commands/request.ts";
-import { createStateMachine, type StateMachine } from "../../../node/src/commands/stateMachine.ts";
 import { term } from "../../../node/src/consensus/state/ids.ts";
+import { raiseRequest } from "../../../node/src/stateMachine/clusterVersion.ts";
+import { counterKey, countOf } from "../../../node/src/stateMachine/counter.ts";
+import { encodeIncrement } from "../../../node/src/stateMachine/request.ts";
+import {
+  createStateMachine,
+  type StateMachine,
+} from "../../../node/src/stateMachine/stateMachine.ts";
 import { versionAt } from "../../../node/src/store/keyspace.ts";
 import { finish } from "../../../node/src/store/steps.ts";
 import { payloadOf, storeOptions } from "../../support/raising.ts";

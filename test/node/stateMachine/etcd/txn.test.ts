@@ -1,13 +1,17 @@
 import { expect, test } from "vitest";
-import { EtcdError } from "../../../../node/src/commands/etcd/errors.ts";
-import { leaseBytesOf } from "../../../../node/src/commands/etcd/keyValues.ts";
-import { attach, grant } from "../../../../node/src/commands/etcd/leases.ts";
-import { create } from "../../../../node/src/commands/etcd/message.ts";
-import { everything, type Rights } from "../../../../node/src/commands/etcd/rights.ts";
-import { putRequest, requestOp, txnRequest } from "../../../../node/src/commands/etcd/schema.ts";
-import { txn, writingHands } from "../../../../node/src/commands/etcd/txn.ts";
-import { beginTransaction, timeless } from "../../../../node/src/commands/transaction.ts";
 import { term } from "../../../../node/src/consensus/state/ids.ts";
+import { EtcdError } from "../../../../node/src/stateMachine/etcd/errors.ts";
+import { leaseBytesOf } from "../../../../node/src/stateMachine/etcd/keyValues.ts";
+import { attach, grant } from "../../../../node/src/stateMachine/etcd/leases.ts";
+import { create } from "../../../../node/src/stateMachine/etcd/message.ts";
+import { everything, type Rights } from "../../../../node/src/stateMachine/etcd/rights.ts";
+import {
+  putRequest,
+  requestOp,
+  txnRequest,
+} from "../../../../node/src/stateMachine/etcd/schema.ts";
+import { txn, writingHands } from "../../../../node/src/stateMachine/etcd/txn.ts";
+import { beginTransaction, timeless } from "../../../../node/src/stateMachine/transaction.ts";
 import { sha256Bytes } from "../../../../node/src/storage/digest.ts";
 import { bytesOf } from "../../../../node/src/store/bytes.ts";
 import { finish } from "../../../../node/src/store/steps.ts";

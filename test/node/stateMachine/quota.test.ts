@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { raiseRequest, withManifests } from "../../../node/src/commands/clusterVersion.ts";
 import { sizeOf } from "../../../node/src/runtime/state/replicated.ts";
+import { raiseRequest, withManifests } from "../../../node/src/stateMachine/clusterVersion.ts";
 import { bytesOf } from "../../../node/src/store/bytes.ts";
 import {
   deletionOf,

@@ -3,7 +3,7 @@ import type { ContractView } from "../../../node/src/consensus/state/contractVie
 import { bootKey } from "../../../node/src/consensus/state/ids.ts";
 import { noMembership } from "../../../node/src/consensus/state/membership.ts";
 import { rosterOf } from "../../../node/src/consensus/state/roster.ts";
-import { bootForStreams } from "../../../node/src/parts/streams.ts";
+import { bootForStreams } from "../../../node/src/startup/streams.ts";
 import { alice, bob, digest } from "../transport/support.ts";
 
 const [registered, newer] = [bootKey("01".repeat(32)), bootKey("02".repeat(32))];

@@ -1,9 +1,9 @@
 /** Callers that have not identified themselves learn how to do so, but not that somebody else has the permission. */
 import { expect, test } from "vitest";
-import { EtcdError } from "../../../../node/src/commands/etcd/errors.ts";
+import { refusedTo } from "../../../../node/src/http/auth/caller.ts";
 import { answerProblem } from "../../../../node/src/http/message/problem.ts";
-import { refusedTo } from "../../../../node/src/http/signIn/caller.ts";
 import { CallError } from "../../../../node/src/runtime/calls/calls.ts";
+import { EtcdError } from "../../../../node/src/stateMachine/etcd/errors.ts";
 
 const answerTo = (token: string | undefined, error: Error) => {
   try {

@@ -12,10 +12,10 @@
 import { utf8ToBytes } from "@noble/hashes/utils";
 import * as Address from "ox/Address";
 import * as PersonalMessage from "ox/PersonalMessage";
-import { EtcdError } from "../../commands/etcd/errors.ts";
 import { quoted, reasonOf } from "../../errors.ts";
 import { CallError, overloaded } from "../../runtime/calls/calls.ts";
 import type { Service } from "../../runtime/service.ts";
+import { EtcdError } from "../../stateMachine/etcd/errors.ts";
 import { type CallContract, contractSignature, signerOfHash } from "../../walletSignature.ts";
 import { callMsMax } from "../etcd/context.ts";
 import { giveTokenTo } from "../etcd/tokens.ts";

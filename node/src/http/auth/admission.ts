@@ -3,9 +3,9 @@
  * that key. Whoever carries the messages learns nothing that is of use without the key.
  */
 import { createPublicKey, type KeyObject } from "node:crypto";
-import { EtcdError } from "../../commands/etcd/errors.ts";
-import { rolesOf } from "../../commands/etcd/rights.ts";
 import type { Service } from "../../runtime/service.ts";
+import { EtcdError } from "../../stateMachine/etcd/errors.ts";
+import { rolesOf } from "../../stateMachine/etcd/rights.ts";
 import { callMsMax } from "../etcd/context.ts";
 import { sharedSecret } from "../etcd/tokens.ts";
 import { RequestError } from "../message/problem.ts";

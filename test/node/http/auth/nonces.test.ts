@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { createNonces } from "../../../../node/src/http/signIn/nonces.ts";
+import { createNonces } from "../../../../node/src/http/auth/nonces.ts";
 
 test("a nonce counts once, within its time, and where it was given", () => {
   let nowMs = 1_000;

@@ -1,6 +1,6 @@
 /** Requests that are too large for one entry, on a store with one member. */
 import { expect, test } from "vitest";
-import { entryBytesMax } from "../../../node/src/commands/limits.ts";
+import { entryBytesMax } from "../../../node/src/stateMachine/limits.ts";
 import { defaultLimits } from "../../../node/src/transport/limits.ts";
 import { loneStore } from "../../support/loneStore.ts";
 import { base64, client } from "../http/etcd/client.ts";

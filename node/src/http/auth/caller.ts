@@ -1,10 +1,10 @@
 /** Identifies the sender of a request, and finds its rights in the store. */
 import { TLSSocket } from "node:tls";
-import { EtcdError, isDenial } from "../../commands/etcd/errors.ts";
-import { leasePrefix } from "../../commands/etcd/leases.ts";
-import { type Rights, rightsOf } from "../../commands/etcd/rights.ts";
 import { CallError } from "../../runtime/calls/calls.ts";
 import type { Consistency, MayRead, Service } from "../../runtime/service.ts";
+import { EtcdError, isDenial } from "../../stateMachine/etcd/errors.ts";
+import { leasePrefix } from "../../stateMachine/etcd/leases.ts";
+import { type Rights, rightsOf } from "../../stateMachine/etcd/rights.ts";
 import { only } from "../../store/bytes.ts";
 import { identify, type Shown } from "../etcd/tokens.ts";
 import { RequestError } from "../message/problem.ts";

@@ -8,8 +8,8 @@
  */
 import type { X509Certificate } from "node:crypto";
 import { TLSSocket } from "node:tls";
-import { provesItself, secretKey } from "../../commands/etcd/rights.ts";
 import type { Consistency, Service } from "../../runtime/service.ts";
+import { provesItself, secretKey } from "../../stateMachine/etcd/rights.ts";
 import type { Bytes } from "../../store/bytes.ts";
 import { isCurrent } from "./lifetime.ts";
 import { workloadIn } from "./workloads.ts";

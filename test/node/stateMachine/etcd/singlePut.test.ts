@@ -1,6 +1,7 @@
 /** Between members, a put has the same bytes as etcd's transaction with one operation, so any release can read it. */
 import { expect, test } from "vitest";
-import { create, type ValueOf } from "../../../../node/src/commands/etcd/message.ts";
+import { term } from "../../../../node/src/consensus/state/ids.ts";
+import { create, type ValueOf } from "../../../../node/src/stateMachine/etcd/message.ts";
 import {
   deleteRangeRequest,
   header,
@@ -11,17 +12,16 @@ import {
   responseOp,
   txnRequest,
   txnResponse,
-} from "../../../../node/src/commands/etcd/schema.ts";
+} from "../../../../node/src/stateMachine/etcd/schema.ts";
 import {
   putAnswerIn,
   putIn,
   transactionAnswerOf,
   transactionOf,
-} from "../../../../node/src/commands/etcd/singlePut.ts";
-import { encodeText } from "../../../../node/src/commands/etcd/wire.ts";
-import { encodeRequest } from "../../../../node/src/commands/request.ts";
-import { createStateMachine } from "../../../../node/src/commands/stateMachine.ts";
-import { term } from "../../../../node/src/consensus/state/ids.ts";
+} from "../../../../node/src/stateMachine/etcd/singlePut.ts";
+import { encodeText } from "../../../../node/src/stateMachine/etcd/wire.ts";
+import { encodeRequest } from "../../../../node/src/stateMachine/request.ts";
+import { createStateMachine } from "../../../../node/src/stateMachine/stateMachine.ts";
 import { bytesOf } from "../../../../node/src/store/bytes.ts";
 import { storeOptions } from "../../../support/raising.ts";
 

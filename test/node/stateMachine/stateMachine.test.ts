@@ -1,14 +1,14 @@
 import { expect, test } from "vitest";
-import { raiseRequest, withOwnKeys } from "../../../node/src/commands/clusterVersion.ts";
-import { counterKey, countOf } from "../../../node/src/commands/counter.ts";
-import type { Handler } from "../../../node/src/commands/handlers.ts";
-import { encodeIncrement, encodeRequest } from "../../../node/src/commands/request.ts";
+import { term } from "../../../node/src/consensus/state/ids.ts";
+import { raiseRequest, withOwnKeys } from "../../../node/src/stateMachine/clusterVersion.ts";
+import { counterKey, countOf } from "../../../node/src/stateMachine/counter.ts";
+import type { Handler } from "../../../node/src/stateMachine/handlers.ts";
+import { encodeIncrement, encodeRequest } from "../../../node/src/stateMachine/request.ts";
 import {
   type CommandEntry,
   createStateMachine,
   type StateMachine,
-} from "../../../node/src/commands/stateMachine.ts";
-import { term } from "../../../node/src/consensus/state/ids.ts";
+} from "../../../node/src/stateMachine/stateMachine.ts";
 import { versionAt } from "../../../node/src/store/keyspace.ts";
 import { finish } from "../../../node/src/store/steps.ts";
 import { payloadOf, storeOptions } from "../../support/raising.ts";

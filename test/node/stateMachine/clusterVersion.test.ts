@@ -1,8 +1,11 @@
 import { expect, test } from "vitest";
-import { clusterVersionIn, raiseRequest } from "../../../node/src/commands/clusterVersion.ts";
-import { encodeIncrement } from "../../../node/src/commands/request.ts";
-import { createStateMachine, type StateMachine } from "../../../node/src/commands/stateMachine.ts";
 import { term } from "../../../node/src/consensus/state/ids.ts";
+import { clusterVersionIn, raiseRequest } from "../../../node/src/stateMachine/clusterVersion.ts";
+import { encodeIncrement } from "../../../node/src/stateMachine/request.ts";
+import {
+  createStateMachine,
+  type StateMachine,
+} from "../../../node/src/stateMachine/stateMachine.ts";
 import { finish } from "../../../node/src/store/steps.ts";
 import { decodeOpenWrites } from "../../../node/src/store/writes.ts";
 import { payloadOf, storeOptions } from "../../support/raising.ts";

@@ -1,9 +1,9 @@
 /** Compares Range's answers with the plain way: find all, sort all, cut. */
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { create } from "../../../../node/src/commands/etcd/message.ts";
-import { range } from "../../../../node/src/commands/etcd/range.ts";
-import { rangeRequest } from "../../../../node/src/commands/etcd/schema.ts";
+import { create } from "../../../../node/src/stateMachine/etcd/message.ts";
+import { range } from "../../../../node/src/stateMachine/etcd/range.ts";
+import { rangeRequest } from "../../../../node/src/stateMachine/etcd/schema.ts";
 import { bytesOf, noBytes, only } from "../../../../node/src/store/bytes.ts";
 import {
   compactTo,
