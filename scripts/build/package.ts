@@ -44,7 +44,7 @@ async function replaceOutput(): Promise<void> {
 }
 
 async function buildInto(folder: string): Promise<void> {
-  run("scripts/commands/release/strip.ts", folder, ...programs);
+  run("scripts/operations/release/strip.ts", folder, ...programs);
   // The types are checked by `npm run types`.
   const tsc = "node_modules/typescript/bin/tsc";
   run(tsc, "-p", "tsconfig.package.json", "--noCheck", "--outDir", folder);

@@ -7,8 +7,8 @@ import { EnclaveError } from "../../node/src/tee/keyProof.ts";
 import { admit } from "../lib/admit.ts";
 import { address, dataDirOption, folder, httpUrl } from "../lib/arguments.ts";
 import { exitCodes, newCommand, type Result } from "../lib/command.ts";
-import { guestSocket, layoutOf } from "../testbed/cluster/layout.ts";
-import { readRecord } from "../testbed/cluster/record.ts";
+import { guestSocket, layoutOf } from "../target/layout.ts";
+import { readRecord } from "../target/record.ts";
 
 type Parsed = {
   readonly dir: string;

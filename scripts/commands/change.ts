@@ -6,10 +6,10 @@ import { type About, exitCodes, newCommand, type Result } from "../lib/command.t
 import { elapsed } from "../lib/elapsed.ts";
 import { ChangeError } from "../lib/failure.ts";
 import { say } from "../lib/terminal.ts";
+import { recordOfRunning, requestChange } from "../local/control/client.ts";
+import { type ChangeRequest, timeoutSecondsMax } from "../local/control/words.ts";
+import { nodeName, nodeUrl } from "../local/node.ts";
 import { findLocalCluster } from "../target/find.ts";
-import { recordOfRunning, requestChange } from "../testbed/cluster/control/client.ts";
-import { type ChangeRequest, timeoutSecondsMax } from "../testbed/cluster/control/words.ts";
-import { nodeName, nodeUrl } from "../testbed/cluster/node.ts";
 
 type Parsed = {
   readonly dataDir: string;

@@ -1,14 +1,14 @@
 /** `status`: shows the state of this machine's cluster, node by node. */
 
 import type { Command } from "commander";
+import { openCluster } from "../lab/faults/open.ts";
+import { chainText, longTroubles, statusTable } from "../lab/faults/table.ts";
 import { composeOption, dataDirOption } from "../lib/arguments.ts";
 import { columns } from "../lib/columns.ts";
 import { exitCodes, newCommand, type Result } from "../lib/command.ts";
 import { complain } from "../lib/terminal.ts";
-import { fetchIdentities } from "../testbed/cluster/members/identities.ts";
-import { nodeName } from "../testbed/cluster/node.ts";
-import { openCluster } from "./fault/open.ts";
-import { chainText, longTroubles, statusTable } from "./fault/table.ts";
+import { fetchIdentities } from "../local/members/identities.ts";
+import { nodeName } from "../local/node.ts";
 
 type Parsed = { readonly dataDir: string; readonly compose?: string };
 

@@ -3,10 +3,10 @@
 import type { Command } from "commander";
 import { dataDirOption } from "../lib/arguments.ts";
 import { exitCodes, newCommand, type Result } from "../lib/command.ts";
+import { stopRecorded } from "../local/stopRecorded.ts";
+import { endWorkloads } from "../local/workloads.ts";
 import { findComposeProjects } from "../target/find.ts";
-import { layoutOf } from "../testbed/cluster/layout.ts";
-import { stopRecorded } from "../testbed/cluster/stopRecorded.ts";
-import { endWorkloads } from "../testbed/cluster/workloads.ts";
+import { layoutOf } from "../target/layout.ts";
 
 export function command(): Command {
   return newCommand({

@@ -6,19 +6,19 @@ import { workloadsAbi } from "../../node/src/chain/abi/workloads.abi.ts";
 import { viewCalls } from "../../node/src/chain/contract/viewCalls.ts";
 import { readWorkloads, workloadsContract } from "../../node/src/chain/contract/workloads.ts";
 import type { Endpoint } from "../../node/src/chain/endpoints/rpc.ts";
+import { factory } from "../contracts/factory.ts";
+import { workloadsBytecode } from "../contracts/workloads.bytecode.ts";
 import { address, dataDirOption, withSigner } from "../lib/arguments.ts";
 import { newCommand, type Result, UsageError } from "../lib/command.ts";
 import { reasonOf } from "../lib/failure.ts";
 import { patientEndpoint } from "../lib/patientEndpoint.ts";
 import { viemAt } from "../lib/viem.ts";
+import { hasCode } from "../operations/deploy/carryOut.ts";
+import { confirmAndSend } from "../operations/deploy/confirmAndSend.ts";
+import type { Address } from "../operations/deploy/deployment.ts";
+import type { Step } from "../operations/deploy/plan.ts";
+import { chainSignsFor, openSigner, type SignerOptions } from "../operations/deploy/signer.ts";
 import { findLocalCluster } from "../target/find.ts";
-import { factory } from "../testbed/chain/factory.ts";
-import { workloadsBytecode } from "../testbed/chain/workloads.bytecode.ts";
-import { hasCode } from "./deploy/carryOut.ts";
-import { confirmAndSend } from "./deploy/confirmAndSend.ts";
-import type { Address } from "./deploy/deployment.ts";
-import type { Step } from "./deploy/plan.ts";
-import { chainSignsFor, openSigner, type SignerOptions } from "./deploy/signer.ts";
 
 type Parsed = SignerOptions & {
   /** Absent: the local cluster's contract. */

@@ -1,6 +1,6 @@
 /** A cluster that runs on this machine, as commands see it. `find.ts` decides which one a command is about. */
 import type { Endpoint } from "../../node/src/chain/endpoints/rpc.ts";
-import type { Layout } from "../testbed/cluster/layout.ts";
+import type { Layout } from "./layout.ts";
 
 export type LocalCluster = ProcessCluster | ComposeCluster;
 

@@ -1,11 +1,12 @@
 /** The clusters that `docker compose up` runs from this folder, as Docker describes them. */
+
+import { contractOf } from "../lab/containers/chain.ts";
 import { patientEndpoint } from "../lib/patientEndpoint.ts";
-import { projectRoot } from "../testbed/cluster/programs.ts";
-import { castEndpoint } from "../testbed/containers/cast.ts";
-import { contractOf } from "../testbed/containers/chain.ts";
-import { DockerError, docker } from "../testbed/containers/docker.ts";
-import { partsOf, paths, projectsIn } from "../testbed/containers/parts.ts";
+import { projectRoot } from "../local/programs.ts";
 import type { ComposeCluster } from "./cluster.ts";
+import { castEndpoint } from "./docker/cast.ts";
+import { DockerError, docker } from "./docker/docker.ts";
+import { partsOf, paths, projectsIn } from "./docker/parts.ts";
 
 /** Without Docker there are none. COMPOSE_PROJECT_NAME leaves at most one. */
 export function listComposeProjects(): Promise<readonly string[]> {

@@ -11,7 +11,7 @@ import { bytesOf } from "../../node/src/store/bytes.ts";
 import { versionAt } from "../../node/src/store/keyspace.ts";
 import { decodeStore } from "../../node/src/store/snapshot.ts";
 import { finish } from "../../node/src/store/steps.ts";
-import { emptyFolder } from "../../scripts/testbed/disks.ts";
+import { emptyFolder } from "../../scripts/lab/disks.ts";
 import { flipBit } from "../node/storage/sample.ts";
 import {
   type Counter,

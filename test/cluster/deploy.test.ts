@@ -7,9 +7,9 @@ import { appendFile, mkdtemp, readdir, readFile, rm, stat } from "node:fs/promis
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { recordMadeUp } from "../../scripts/commands/deploy/rehearse.ts";
-import { composeHashOf } from "../../scripts/commands/release/composeHash.ts";
 import { get } from "../../scripts/lib/get.ts";
+import { recordMadeUp } from "../../scripts/operations/deploy/rehearse.ts";
+import { composeHashOf } from "../../scripts/operations/release/composeHash.ts";
 import { type Anvil, startAnvil } from "../support/anvil.ts";
 import { attempt } from "../support/commandLine.ts";
 import { deployKms, type Kms } from "../support/kms.ts";

@@ -7,7 +7,7 @@ import { deploymentBookAbi } from "../../node/src/chain/abi/deploymentBook.abi.t
 import { rpcEndpoint } from "../../node/src/chain/endpoints/rpc.ts";
 import { onDeploymentBook } from "../../node/src/services/deployments/book.ts";
 import type { ChainEvent } from "../../node/src/services/events/handlers.ts";
-import { openOutbox } from "../../scripts/testbed/chain/outbox.ts";
+import { openOutbox } from "../../scripts/contracts/outbox.ts";
 import { freePlace, startArgs } from "../scripts/commands/start/command.ts";
 import { getJson } from "../support/clients.ts";
 import { answerOf } from "../support/commandLine.ts";

@@ -14,8 +14,8 @@ import {
 import type { Checkpoint } from "../../node/src/consensus/checkpoints/checkpoint.ts";
 import { hash, noHash } from "../../node/src/consensus/state/ids.ts";
 import { openEnclave } from "../../node/src/tee/own/enclave.ts";
-import { guestSocket } from "../../scripts/testbed/cluster/layout.ts";
-import { readRecord } from "../../scripts/testbed/cluster/record.ts";
+import { guestSocket } from "../../scripts/target/layout.ts";
+import { readRecord } from "../../scripts/target/record.ts";
 import { getJson, increment, type Status } from "../support/clients.ts";
 import { useCluster } from "../support/cluster.ts";
 import { patienceMs } from "../support/patience.ts";

@@ -3,9 +3,9 @@
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import type { ClockStatus } from "../../node/src/runtime/clock/clusterClock.ts";
-import { layoutOf } from "../../scripts/testbed/cluster/layout.ts";
-import { findBasePort } from "../../scripts/testbed/cluster/ports.ts";
-import { readRecord } from "../../scripts/testbed/cluster/record.ts";
+import { layoutOf } from "../../scripts/target/layout.ts";
+import { findBasePort } from "../../scripts/target/ports.ts";
+import { readRecord } from "../../scripts/target/record.ts";
 import { leaderIn, startedPlace } from "../scripts/commands/fault/struck.ts";
 import { increment } from "../scripts/commands/start/command.ts";
 import { getJson, type Status } from "../support/clients.ts";

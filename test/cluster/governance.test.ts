@@ -1,11 +1,11 @@
 import { expect, test } from "vitest";
 import { rpcEndpoint } from "../../node/src/chain/endpoints/rpc.ts";
 import { main as governanceCommand } from "../../scripts/commands/governance/main.ts";
-import { developer } from "../../scripts/testbed/chain/deploymentBook.ts";
-import { factory } from "../../scripts/testbed/chain/factory.ts";
-import { governanceOf, pace } from "../../scripts/testbed/chain/governance.ts";
-import { jobAddressesOf } from "../../scripts/testbed/chain/jobBook.ts";
-import { openOutbox } from "../../scripts/testbed/chain/outbox.ts";
+import { developer } from "../../scripts/contracts/deploymentBook.ts";
+import { factory } from "../../scripts/contracts/factory.ts";
+import { governanceOf, pace } from "../../scripts/contracts/governance.ts";
+import { jobAddressesOf } from "../../scripts/contracts/jobBook.ts";
+import { openOutbox } from "../../scripts/contracts/outbox.ts";
 import { freePlace, runScript, startArgs } from "../scripts/commands/start/command.ts";
 import { startAnvil } from "../support/anvil.ts";
 import { getJson, leaderSeenBy, type Status } from "../support/clients.ts";

@@ -8,8 +8,8 @@
  */
 
 import { expect, test } from "vitest";
+import { largestCalls } from "../../scripts/lab/largestCalls/all.ts";
 import { columns } from "../../scripts/lib/columns.ts";
-import { largestCalls } from "../../scripts/testbed/largestCalls/all.ts";
 import { useCluster } from "../support/cluster.ts";
 import { sharedFolder } from "../support/folders.ts";
 import { readWholeNumber } from "../support/seed.ts";

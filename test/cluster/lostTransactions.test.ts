@@ -5,8 +5,8 @@
 
 import { keccak256 } from "viem";
 import { afterAll, expect, test } from "vitest";
-import { rpcUrlOf } from "../../scripts/testbed/cluster/node.ts";
-import { findBasePort } from "../../scripts/testbed/cluster/ports.ts";
+import { rpcUrlOf } from "../../scripts/local/node.ts";
+import { findBasePort } from "../../scripts/target/ports.ts";
 import { rpc } from "../support/anvil.ts";
 import { getJson, increment } from "../support/clients.ts";
 import { leaderPosition, useCluster } from "../support/cluster.ts";

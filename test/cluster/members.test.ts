@@ -4,13 +4,13 @@ import * as AbiFunction from "ox/AbiFunction";
 import { expect, onTestFinished, test } from "vitest";
 import { membershipAbi } from "../../node/src/chain/abi/membership.abi.ts";
 import { rpcEndpoint } from "../../node/src/chain/endpoints/rpc.ts";
-import { membershipReader } from "../../scripts/testbed/chain/membership.ts";
-import { openOutbox } from "../../scripts/testbed/chain/outbox.ts";
-import type { ClusterOptions } from "../../scripts/testbed/cluster/context.ts";
-import type { Cluster } from "../../scripts/testbed/cluster/handle.ts";
-import { startCluster } from "../../scripts/testbed/cluster/launch.ts";
-import { findBasePort } from "../../scripts/testbed/cluster/ports.ts";
-import { readRecord } from "../../scripts/testbed/cluster/record.ts";
+import { membershipReader } from "../../scripts/contracts/membership.ts";
+import { openOutbox } from "../../scripts/contracts/outbox.ts";
+import type { ClusterOptions } from "../../scripts/local/context.ts";
+import type { Cluster } from "../../scripts/local/handle.ts";
+import { startCluster } from "../../scripts/local/launch.ts";
+import { findBasePort } from "../../scripts/target/ports.ts";
+import { readRecord } from "../../scripts/target/record.ts";
 import {
   type Counter,
   getJson,

@@ -9,9 +9,9 @@
 import { afterAll, expect, test } from "vitest";
 import { rpcEndpoint } from "../../node/src/chain/endpoints/rpc.ts";
 import { becomes } from "../../scripts/lib/wait.ts";
-import { headOf } from "../../scripts/testbed/chain/blocks.ts";
-import { layoutOf } from "../../scripts/testbed/cluster/layout.ts";
-import { type OpenLevers, openLevers } from "../../scripts/testbed/network/levers.ts";
+import { headOf } from "../../scripts/local/chain/blocks.ts";
+import { type OpenLevers, openLevers } from "../../scripts/local/network/levers.ts";
+import { layoutOf } from "../../scripts/target/layout.ts";
 import { getJson, increment, type Status } from "../support/clients.ts";
 import { useCluster } from "../support/cluster.ts";
 import { patienceMs } from "../support/patience.ts";

@@ -5,7 +5,7 @@ import { expect, test } from "vitest";
 import { membershipAbi } from "../../node/src/chain/abi/membership.abi.ts";
 import { rpcEndpoint } from "../../node/src/chain/endpoints/rpc.ts";
 import type { Command } from "../../scripts/lib/child.ts";
-import { findBasePort, nodePortsOf } from "../../scripts/testbed/cluster/ports.ts";
+import { findBasePort, nodePortsOf } from "../../scripts/target/ports.ts";
 import { type Counter, getJson, increment, type Status } from "../support/clients.ts";
 import { useCluster } from "../support/cluster.ts";
 import { patienceMs } from "../support/patience.ts";

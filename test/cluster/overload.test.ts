@@ -1,9 +1,9 @@
 /** A real cluster at five times its capacity: it refuses calls, counts correctly, and keeps its leader. */
 
 import { expect, test } from "vitest";
-import { closedLoop, openLoop, probe } from "../../scripts/commands/bench/load/workers.ts";
+import { closedLoop, openLoop, probe } from "../../scripts/lab/bench/load/workers.ts";
 import { usageOf } from "../../scripts/lib/usage.ts";
-import type { ClusterNode } from "../../scripts/testbed/cluster/handle.ts";
+import type { ClusterNode } from "../../scripts/local/handle.ts";
 import { type Counter, getJson, type Status } from "../support/clients.ts";
 import { useCluster } from "../support/cluster.ts";
 

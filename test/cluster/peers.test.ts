@@ -2,10 +2,10 @@
 
 import { expect, onTestFinished, test } from "vitest";
 import type { PeerStatus } from "../../node/src/runtime/service.ts";
-import { startCluster } from "../../scripts/testbed/cluster/launch.ts";
-import { layoutOf } from "../../scripts/testbed/cluster/layout.ts";
-import { findBasePort } from "../../scripts/testbed/cluster/ports.ts";
-import { openLevers } from "../../scripts/testbed/network/levers.ts";
+import { startCluster } from "../../scripts/local/launch.ts";
+import { openLevers } from "../../scripts/local/network/levers.ts";
+import { layoutOf } from "../../scripts/target/layout.ts";
+import { findBasePort } from "../../scripts/target/ports.ts";
 import { getJson } from "../support/clients.ts";
 import { temporaryFolder } from "../support/folders.ts";
 

@@ -18,9 +18,9 @@ import {
 import { openEnclave } from "../../node/src/tee/own/enclave.ts";
 import { walletOf } from "../../node/src/tee/own/wallet.ts";
 import { checkKeysBy } from "../../scripts/commands/receipt/library.ts";
-import { attestationRoot, guestSocket } from "../../scripts/testbed/cluster/layout.ts";
-import { pccsPortOf } from "../../scripts/testbed/cluster/ports.ts";
-import { readRecord } from "../../scripts/testbed/cluster/record.ts";
+import { attestationRoot, guestSocket } from "../../scripts/target/layout.ts";
+import { pccsPortOf } from "../../scripts/target/ports.ts";
+import { readRecord } from "../../scripts/target/record.ts";
 import { noBrowser } from "../support/browser.ts";
 import { getJson } from "../support/clients.ts";
 import { useCluster } from "../support/cluster.ts";

@@ -1,5 +1,5 @@
 /** Stands in for the testbed's `membershipCreation.ts`, and creates the contract of the last release. */
-import type { Configuration } from "../../scripts/testbed/chain/membershipCreation.ts";
+import type { Configuration } from "../../scripts/contracts/membershipCreation.ts";
 import { type Release, releasedCreation } from "../support/releasedMembership.ts";
 
 export const created: Release[] = [];

@@ -18,12 +18,12 @@ import { listDataFiles } from "../../node/src/storage/storeFiles/dataFile.ts";
 import { readIndex } from "../../node/src/storage/storeFiles/readIndex.ts";
 import { finish } from "../../node/src/store/steps.ts";
 import manifest from "../../package.json" with { type: "json" };
-import { listValueFiles } from "../../scripts/commands/store/directoryValues.ts";
-import type { AdaptNode } from "../../scripts/testbed/cluster/context.ts";
-import type { Cluster } from "../../scripts/testbed/cluster/handle.ts";
-import { startCluster } from "../../scripts/testbed/cluster/launch.ts";
-import { findBasePort } from "../../scripts/testbed/cluster/ports.ts";
-import { emptyFolder } from "../../scripts/testbed/disks.ts";
+import { emptyFolder } from "../../scripts/lab/disks.ts";
+import type { AdaptNode } from "../../scripts/local/context.ts";
+import type { Cluster } from "../../scripts/local/handle.ts";
+import { startCluster } from "../../scripts/local/launch.ts";
+import { listValueFiles } from "../../scripts/operations/store/directoryValues.ts";
+import { findBasePort } from "../../scripts/target/ports.ts";
 import { flipBit } from "../node/storage/sample.ts";
 import {
   attemptMs,

@@ -5,8 +5,8 @@
 
 import { readFile } from "node:fs/promises";
 import { afterAll, afterEach, beforeEach, expect, test } from "vitest";
-import { rpcUrlOf } from "../../scripts/testbed/cluster/node.ts";
-import { findBasePort } from "../../scripts/testbed/cluster/ports.ts";
+import { rpcUrlOf } from "../../scripts/local/node.ts";
+import { findBasePort } from "../../scripts/target/ports.ts";
 import { type Counter, getJson, increment, type Status, startLoad } from "../support/clients.ts";
 import { useCluster } from "../support/cluster.ts";
 import { type ClusterSaid, forging, freezing } from "../support/forgedCluster.ts";

@@ -3,9 +3,9 @@
 import { rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, expect, test } from "vitest";
-import { attestationRoot } from "../../scripts/testbed/cluster/layout.ts";
-import { findBasePort, pccsPortOf } from "../../scripts/testbed/cluster/ports.ts";
-import { readRecord } from "../../scripts/testbed/cluster/record.ts";
+import { attestationRoot } from "../../scripts/target/layout.ts";
+import { findBasePort, pccsPortOf } from "../../scripts/target/ports.ts";
+import { readRecord } from "../../scripts/target/record.ts";
 import { startNodeProxy } from "../scripts/commands/verify/nodeProxy.ts";
 import { type Document, type Finding, type Member, run } from "../scripts/commands/verify/run.ts";
 import { increment } from "../support/clients.ts";

@@ -10,8 +10,8 @@ import {
   containerProgram,
   removeLeftContainers,
   requireDocker,
-} from "../../scripts/commands/work/container.ts";
-import { openFolders, removeLeftFolders } from "../../scripts/commands/work/folders.ts";
+} from "../../scripts/operations/worker/container.ts";
+import { openFolders, removeLeftFolders } from "../../scripts/operations/worker/folders.ts";
 import { docker } from "./project.ts";
 
 const memoryMb = 64;

@@ -5,13 +5,10 @@
  * - `world/`: what members live in. `process/`: one boot of a member.
  * - `oracle/`: what must hold after every step, and how a run must end.
  * - `stage.ts`: a world that is played by hand. `schedules/`: schedules that seeds rarely hit.
- * - `scripts/commands/chaos/judge/`: checks what clients saw, for `chaos` too.
+ * - `scripts/lab/chaos/judge/`: checks what clients saw, for `chaos` too.
  */
-import {
-  type CounterInput,
-  counterModel,
-} from "../../scripts/commands/chaos/judge/counterModel.ts";
-import { checkLinearizable } from "../../scripts/commands/chaos/judge/linearizability.ts";
+import { type CounterInput, counterModel } from "../../scripts/lab/chaos/judge/counterModel.ts";
+import { checkLinearizable } from "../../scripts/lab/chaos/judge/linearizability.ts";
 import type { Random } from "../../scripts/lib/random.ts";
 import { type Client, createClient } from "./clients/client.ts";
 import { counterDoor, submitTo } from "./clients/gateway.ts";

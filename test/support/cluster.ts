@@ -3,10 +3,10 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, vi } from "vitest";
-import type { ClusterOptions } from "../../scripts/testbed/cluster/context.ts";
-import type { Cluster } from "../../scripts/testbed/cluster/handle.ts";
-import { startCluster } from "../../scripts/testbed/cluster/launch.ts";
-import { findBasePort } from "../../scripts/testbed/cluster/ports.ts";
+import type { ClusterOptions } from "../../scripts/local/context.ts";
+import type { Cluster } from "../../scripts/local/handle.ts";
+import { startCluster } from "../../scripts/local/launch.ts";
+import { findBasePort } from "../../scripts/target/ports.ts";
 import { attemptMs, getJson, type Status } from "./clients.ts";
 import { patienceMs } from "./patience.ts";
 

@@ -1,5 +1,5 @@
 /** Endpoints that lie about the cluster, or show an old state of it. Everything else they say is true. */
-import { type CallResult, retelling } from "../../scripts/testbed/network/lies.ts";
+import { type CallResult, retelling } from "../../scripts/local/network/lies.ts";
 import type { Tamper } from "./rpcProxy.ts";
 
 export type ClusterSaid = CallResult<"cluster">;

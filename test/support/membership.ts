@@ -1,7 +1,7 @@
 /** The real membership contract on a development chain. */
 import * as AbiFunction from "ox/AbiFunction";
 import { membershipAbi } from "../../node/src/chain/abi/membership.abi.ts";
-import { membershipCreation } from "../../scripts/testbed/chain/membershipCreation.ts";
+import { membershipCreation } from "../../scripts/contracts/membershipCreation.ts";
 import type { Anvil } from "./anvil.ts";
 import { type Release, releasedCreation } from "./releasedMembership.ts";
 

@@ -2,7 +2,7 @@
 import { inflateRawSync } from "node:zlib";
 import * as AbiConstructor from "ox/AbiConstructor";
 import * as Hex from "ox/Hex";
-import type { Configuration } from "../../scripts/testbed/chain/membershipCreation.ts";
+import type { Configuration } from "../../scripts/contracts/membershipCreation.ts";
 import { membership as d8055840 } from "./builds/d8055840.ts";
 import { membership as e48c7c7e } from "./builds/e48c7c7e.ts";
 

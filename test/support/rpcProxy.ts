@@ -2,7 +2,7 @@
 
 import { once } from "node:events";
 import { createServer, type Server, type ServerResponse } from "node:http";
-import type { RpcCall, Tamper } from "../../scripts/testbed/network/rpcProxy.ts";
+import type { RpcCall, Tamper } from "../../scripts/local/network/rpcProxy.ts";
 
 export type { RpcCall, Tamper };
 

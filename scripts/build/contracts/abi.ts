@@ -47,7 +47,7 @@ function modules(): readonly (readonly [path: string, text: string])[] {
       governance.map((name) => abiOf(lowerFirst(name), artefactOf(name))).join("\n\n"),
     ),
     generated(
-      "scripts/testbed/chain/governance.bytecode.ts",
+      "scripts/contracts/governance.bytecode.ts",
       [
         bytecodeOf("clusterToken", artefactOf("ClusterToken")),
         abiOf("clusterGovernance", artefactOf("ClusterGovernance")),
@@ -55,27 +55,27 @@ function modules(): readonly (readonly [path: string, text: string])[] {
       ].join("\n\n"),
     ),
     generated("node/src/chain/abi/membership.abi.ts", abiOf("membership", membership)),
-    generated("scripts/testbed/chain/membership.bytecode.ts", bytecodeOf("membership", membership)),
+    generated("scripts/contracts/membership.bytecode.ts", bytecodeOf("membership", membership)),
     generated("node/src/chain/abi/workloads.abi.ts", abiOf("workloads", workloads)),
-    generated("scripts/testbed/chain/workloads.bytecode.ts", bytecodeOf("workloads", workloads)),
+    generated("scripts/contracts/workloads.bytecode.ts", bytecodeOf("workloads", workloads)),
     generated("node/src/chain/abi/jobBook.abi.ts", abiOf("jobBook", jobBook)),
-    generated("scripts/testbed/chain/jobBook.bytecode.ts", bytecodeOf("jobBook", jobBook)),
+    generated("scripts/contracts/jobBook.bytecode.ts", bytecodeOf("jobBook", jobBook)),
     generated("node/src/chain/abi/reputationBook.abi.ts", abiOf("reputationBook", reputationBook)),
     generated(
-      "scripts/testbed/chain/reputationBook.bytecode.ts",
+      "scripts/contracts/reputationBook.bytecode.ts",
       bytecodeOf("reputationBook", reputationBook),
     ),
     generated("node/src/chain/abi/deploymentBook.abi.ts", abiOf("deploymentBook", deploymentBook)),
     generated(
-      "scripts/testbed/chain/deploymentBook.bytecode.ts",
+      "scripts/contracts/deploymentBook.bytecode.ts",
       bytecodeOf("deploymentBook", deploymentBook),
     ),
     generated(
-      "scripts/testbed/chain/receiptVerifier.ts",
+      "scripts/contracts/receiptVerifier.ts",
       `${abiOf("receiptVerifier", verifier)}\n\n${bytecodeOf("receiptVerifier", verifier)}`,
     ),
     generated(
-      "scripts/testbed/chain/developmentKms.ts",
+      "scripts/contracts/developmentKms.ts",
       `${abiOf("developmentKms", kms)}\n\n${bytecodeOf("developmentKms", kms)}`,
     ),
   ];

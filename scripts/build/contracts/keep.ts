@@ -5,9 +5,9 @@
 import { writeFileSync } from "node:fs";
 import { deflateRawSync } from "node:zlib";
 import * as Hex from "ox/Hex";
+import { currentBuild } from "../../contracts/builds/build.ts";
+import { membershipBytecode } from "../../contracts/membership.bytecode.ts";
 import { say } from "../../lib/terminal.ts";
-import { currentBuild } from "../../testbed/chain/builds/build.ts";
-import { membershipBytecode } from "../../testbed/chain/membership.bytecode.ts";
 
 const [release = ""] = process.argv.slice(2);
 if (!/^[0-9a-f]{8}$/.test(release)) {
@@ -18,7 +18,7 @@ const bytecode = Object.fromEntries(
     return [name, pack(code)];
   }),
 );
-const path = new URL(`../../testbed/chain/builds/${release}.ts`, import.meta.url);
+const path = new URL(`../../contracts/builds/${release}.ts`, import.meta.url);
 const data = JSON.stringify({ ...currentBuild, bytecode }, null, 2);
 writeFileSync(
   path,
@@ -38,7 +38,7 @@ export const membership = "${pack(membershipBytecode)}";
 `,
 );
 say(
-  "kept: run `npm run format`, and add it to `released` in scripts/testbed/chain/builds/build.ts " +
+  "kept: run `npm run format`, and add it to `released` in scripts/contracts/builds/build.ts " +
     "and to `builds` in test/support/releasedMembership.ts",
 );
 

@@ -3,8 +3,8 @@ import { type Command, InvalidArgumentError, Option } from "commander";
 import { cid, description } from "../../../node/src/services/jobs/schema.ts";
 import { wei, wholeNumber } from "../../lib/arguments.ts";
 import { newCommand } from "../../lib/command.ts";
+import type { Where } from "../../operations/jobs/open.ts";
 import { withCluster } from "../job/cli.ts";
-import type { Where } from "../job/open.ts";
 
 /** What the client's jobs run: those of earlier systems name no program. */
 export type Program = { readonly image?: string; readonly module?: string };

@@ -3,17 +3,17 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { exitCodes, type Result } from "../../lib/command.ts";
 import { stopRequested } from "../../lib/stopRequested.ts";
 import { say } from "../../lib/terminal.ts";
+import { withBudget } from "../../operations/adapter/budget.ts";
+import { keepLeases } from "../../operations/adapter/leases.ts";
+import { paymentsBy, sayHalfPosted } from "../../operations/adapter/payments.ts";
+import { createServer } from "../../operations/adapter/server.ts";
+import { writesOf } from "../../operations/adapter/writes.ts";
+import { listen } from "../../operations/connect/tunnel.ts";
+import { openJobs } from "../../operations/jobs/open.ts";
+import { settleEarnings } from "../../operations/worker/earnings.ts";
 import { findMembers } from "../../target/find.ts";
-import { host } from "../../testbed/cluster/ports.ts";
-import { listen } from "../connect/tunnel.ts";
-import { openJobs } from "../job/open.ts";
-import { settleEarnings } from "../work/earnings.ts";
-import { withBudget } from "./budget.ts";
+import { host } from "../../target/ports.ts";
 import { type AdapterOptions, command } from "./cli.ts";
-import { keepLeases } from "./leases.ts";
-import { paymentsBy, sayHalfPosted } from "./payments.ts";
-import { createServer } from "./server.ts";
-import { writesOf } from "./writes.ts";
 
 export async function main(args: readonly string[]): Promise<Result> {
   const options = command().parse(args, { from: "user" }).opts<AdapterOptions>();

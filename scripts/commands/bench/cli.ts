@@ -1,8 +1,8 @@
 /** The options of `bench`. */
 import { type Command, InvalidArgumentError, Option } from "commander";
+import { type Workload, workloads } from "../../lab/bench/load/etcd/load.ts";
+import { type Part, parts } from "../../lab/bench/scale/plan.ts";
 import { newCommand, UsageError } from "../../lib/command.ts";
-import { type Workload, workloads } from "./load/etcd/load.ts";
-import { type Part, parts } from "./scale/plan.ts";
 
 export type BenchOptions = {
   /** Duration of each load. */

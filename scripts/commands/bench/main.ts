@@ -8,24 +8,36 @@ import { cpus } from "node:os";
 import { join, resolve } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { makeFolder } from "../../../node/src/folder.ts";
+import {
+  describeEtcdVersion,
+  etcdOnPath,
+  findEtcd,
+  readEtcdVersion,
+  startEtcd,
+} from "../../lab/bench/etcd.ts";
+import { enablePermissions } from "../../lab/bench/gateway.ts";
+import { interruption, rejectOnAbort } from "../../lab/bench/interruption.ts";
+import { startOurs } from "../../lab/bench/ours.ts";
+import { measureOverload } from "../../lab/bench/overload/measure.ts";
+import { reportOverload } from "../../lab/bench/overload/report.ts";
+import { kill } from "../../lab/bench/recovery/faults.ts";
+import { measureRecoveries, measureRecovery } from "../../lab/bench/recovery/measure.ts";
+import { reportRecovery } from "../../lab/bench/recovery/report.ts";
+import type { Part } from "../../lab/bench/scale/plan.ts";
+import { reportScale } from "../../lab/bench/scale/report.ts";
+import { runScale } from "../../lab/bench/scale/run.ts";
+import type { Subject } from "../../lab/bench/subject.ts";
+import {
+  inTurns,
+  type Measurement,
+  type Step,
+  usagesOf,
+  warmUp,
+} from "../../lab/bench/throughput.ts";
 import { exitCodes, type Result } from "../../lib/command.ts";
 import { complain } from "../../lib/terminal.ts";
 import { type BenchOptions, parseBenchOptions } from "./cli.ts";
-import { describeEtcdVersion, etcdOnPath, findEtcd, readEtcdVersion, startEtcd } from "./etcd.ts";
-import { enablePermissions } from "./gateway.ts";
-import { interruption, rejectOnAbort } from "./interruption.ts";
-import { startOurs } from "./ours.ts";
-import { measureOverload } from "./overload/measure.ts";
-import { reportOverload } from "./overload/report.ts";
-import { kill } from "./recovery/faults.ts";
-import { measureRecoveries, measureRecovery } from "./recovery/measure.ts";
-import { reportRecovery } from "./recovery/report.ts";
 import { type Failovers, type Figures, type MemberUse, reportOf } from "./report.ts";
-import type { Part } from "./scale/plan.ts";
-import { reportScale } from "./scale/report.ts";
-import { runScale } from "./scale/run.ts";
-import type { Subject } from "./subject.ts";
-import { inTurns, type Measurement, type Step, usagesOf, warmUp } from "./throughput.ts";
 
 const outputDir = resolve(".bench");
 /** Wait after the start, before a member counts as idle. */

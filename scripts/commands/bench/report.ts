@@ -1,7 +1,8 @@
 /** Formats the figures for people. */
+
+import type { Measurement } from "../../lab/bench/throughput.ts";
 import { columns } from "../../lib/columns.ts";
 import { percentile } from "../../lib/percentile.ts";
-import type { Measurement } from "./throughput.ts";
 
 export type Failovers = { readonly subject: string; readonly milliseconds: readonly number[] };
 export type MemberUse = {

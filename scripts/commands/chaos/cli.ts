@@ -1,11 +1,11 @@
 /** The options of `chaos`. */
 import { type Command, InvalidArgumentError, Option } from "commander";
+import { allFaults } from "../../lab/chaos/faults/all.ts";
+import type { Fault } from "../../lab/chaos/faults/fault.ts";
+import { containersLack } from "../../lab/subject.ts";
 import { wholeNumber } from "../../lib/arguments.ts";
 import { newCommand } from "../../lib/command.ts";
-import { basePortMax } from "../../testbed/cluster/ports.ts";
-import { containersLack } from "../../testbed/subject.ts";
-import { allFaults } from "./faults/all.ts";
-import type { Fault } from "./faults/fault.ts";
+import { basePortMax } from "../../target/ports.ts";
 
 export type ChaosOptions = {
   /** Run the nodes in containers instead of processes. */

@@ -1,21 +1,21 @@
 /** `chaos`: runs a cluster with clients and faults, judges it, and keeps the evidence. */
 import { join, resolve } from "node:path";
 import { makeFolder } from "../../../node/src/folder.ts";
+import { closeConnections } from "../../lab/chaos/clients/call.ts";
+import { judge } from "../../lab/chaos/judge/judge.ts";
+import { plainSchedule, writeReport } from "../../lab/chaos/report/files.ts";
+import { createProgressLine } from "../../lab/chaos/report/progress.ts";
+import { describeSchedule, summaryOf, verdictOf } from "../../lab/chaos/report/summary.ts";
+import { run } from "../../lab/chaos/run.ts";
+import { drawSchedule, type Planned } from "../../lab/chaos/schedule/schedule.ts";
+import { startContainers } from "../../lab/containers/subject.ts";
+import { startProcesses } from "../../lab/processes/subject.ts";
+import type { Ability, Subject, SubjectOptions } from "../../lab/subject.ts";
+import { containersLack } from "../../lab/subject.ts";
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
 import { say, screen } from "../../lib/terminal.ts";
-import { findBasePort, whileBuildingMs } from "../../testbed/cluster/ports.ts";
-import { startContainers } from "../../testbed/containers/subject.ts";
-import { startProcesses } from "../../testbed/processes/subject.ts";
-import type { Ability, Subject, SubjectOptions } from "../../testbed/subject.ts";
-import { containersLack } from "../../testbed/subject.ts";
+import { findBasePort, whileBuildingMs } from "../../target/ports.ts";
 import { type ChaosOptions, parseChaosOptions } from "./cli.ts";
-import { closeConnections } from "./clients/call.ts";
-import { judge } from "./judge/judge.ts";
-import { plainSchedule, writeReport } from "./report/files.ts";
-import { createProgressLine } from "./report/progress.ts";
-import { describeSchedule, summaryOf, verdictOf } from "./report/summary.ts";
-import { run } from "./run.ts";
-import { drawSchedule, type Planned } from "./schedule/schedule.ts";
 
 type Kind = {
   readonly start: (options: SubjectOptions, signal: AbortSignal) => Promise<Subject>;

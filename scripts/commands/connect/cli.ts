@@ -2,8 +2,8 @@
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { folder, wholeNumber } from "../../lib/arguments.ts";
 import { newCommand } from "../../lib/command.ts";
+import type { IdentityFiles } from "../../operations/connect/identity.ts";
 import { type VerifyOptions, verifyOptionsOf, withVerifyOptions } from "../verify/cli.ts";
-import type { IdentityFiles } from "./identity.ts";
 
 export type ConnectOptions = VerifyOptions & {
   readonly port: number;

@@ -1,7 +1,7 @@
 /** `connect`: local programs speak to it without TLS, and it speaks to enclaves. */
 import { exitCodes, type Result } from "../../lib/command.ts";
 import { stopRequested } from "../../lib/stopRequested.ts";
-import { host } from "../../testbed/cluster/ports.ts";
+import { host } from "../../target/ports.ts";
 import { parseConnectOptions } from "./cli.ts";
 
 export async function main(args: readonly string[]): Promise<Result> {
@@ -16,10 +16,10 @@ export async function main(args: readonly string[]): Promise<Result> {
   });
   // Each is loaded only when it is needed: the verifier would take memory in every member's CVM.
   if (own === null) {
-    const { connectToVerified } = await import("./verified.ts");
+    const { connectToVerified } = await import("../../operations/connect/verified.ts");
     return done(`${await connectToVerified(options)}\n${url} leads to them, until Ctrl-C.`);
   }
-  const { connectToOwn } = await import("./ownNode.ts");
+  const { connectToOwn } = await import("../../operations/connect/ownNode.ts");
   await connectToOwn(port, own);
   return done(`${url} leads to the node at port ${own.nodePort}.`);
 }

@@ -10,23 +10,30 @@ import { reasonOf } from "../../lib/failure.ts";
 import { patientEndpoint } from "../../lib/patientEndpoint.ts";
 import { complain, say } from "../../lib/terminal.ts";
 import { viemAt } from "../../lib/viem.ts";
-import { type ClusterValues, secretsIn } from "../release/appCompose.ts";
-import { carryOut, stepsFor } from "./carryOut.ts";
+import { carryOut, stepsFor } from "../../operations/deploy/carryOut.ts";
+import { confirm } from "../../operations/deploy/confirm.ts";
+import { locate } from "../../operations/deploy/contracts.ts";
+import { type Address, fileNames, writeDeployment } from "../../operations/deploy/deployment.ts";
+import { writeFiles } from "../../operations/deploy/files.ts";
+import { type App, appOf, awaitFinality, kmsViewOf } from "../../operations/deploy/finality.ts";
+import { costMaxOf, gasFor, requireBearable } from "../../operations/deploy/gas.ts";
+import { hasPhalaKms } from "../../operations/deploy/hosts.ts";
+import { planOf } from "../../operations/deploy/plan.ts";
+import { readChain } from "../../operations/deploy/readChain.ts";
+import { rehearse } from "../../operations/deploy/rehearse.ts";
+import {
+  etherText,
+  membersOf,
+  nextText,
+  planText,
+  stepsOf,
+  sumOf,
+} from "../../operations/deploy/report.ts";
+import { chainSignsFor, openSigner, type SignerOptions } from "../../operations/deploy/signer.ts";
+import { shareOut } from "../../operations/deploy/votes.ts";
+import { type ClusterValues, secretsIn } from "../../operations/release/appCompose.ts";
 import { type DeployOptions, isOfImage, parseDeployOptions } from "./cli.ts";
-import { confirm } from "./confirm.ts";
-import { locate } from "./contracts.ts";
-import { type Address, fileNames, writeDeployment } from "./deployment.ts";
-import { writeFiles } from "./files.ts";
-import { type App, appOf, awaitFinality, kmsViewOf } from "./finality.ts";
-import { costMaxOf, gasFor, requireBearable } from "./gas.ts";
-import { hasPhalaKms } from "./hosts.ts";
-import { planOf } from "./plan.ts";
-import { readChain } from "./readChain.ts";
-import { rehearse } from "./rehearse.ts";
-import { etherText, membersOf, nextText, planText, stepsOf, sumOf } from "./report.ts";
 import { type ResolvedOptions, resolveOptions } from "./resolveOptions.ts";
-import { chainSignsFor, openSigner, type SignerOptions } from "./signer.ts";
-import { shareOut } from "./votes.ts";
 
 const callTimeoutMs = 30_000;
 const fundedDays = 90;

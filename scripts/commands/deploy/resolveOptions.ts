@@ -1,18 +1,22 @@
 /** Settles what to deploy, from the folder, the options, the chain, and the nodes' answers. */
 import * as Hex from "ox/Hex";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { factory } from "../../contracts/factory.ts";
 import { UsageError } from "../../lib/command.ts";
 import { viemAt } from "../../lib/viem.ts";
-import { factory } from "../../testbed/chain/factory.ts";
-import { hasCode } from "./carryOut.ts";
-import { chooseDeployment, union } from "./chooseDeployment.ts";
+import { hasCode } from "../../operations/deploy/carryOut.ts";
+import { chooseDeployment, union } from "../../operations/deploy/chooseDeployment.ts";
+import { creationOf } from "../../operations/deploy/creation.ts";
+import {
+  type Address,
+  type Deployment,
+  readDeployment,
+} from "../../operations/deploy/deployment.ts";
+import { type AppCompose, appComposeFor } from "../../operations/deploy/files.ts";
+import { kmsReader } from "../../operations/deploy/kms.ts";
+import { registeredMembers } from "../../operations/deploy/running.ts";
+import { findWallets } from "../../operations/deploy/wallets.ts";
 import type { DeployOptions } from "./cli.ts";
-import { creationOf } from "./creation.ts";
-import { type Address, type Deployment, readDeployment } from "./deployment.ts";
-import { type AppCompose, appComposeFor } from "./files.ts";
-import { kmsReader } from "./kms.ts";
-import { registeredMembers } from "./running.ts";
-import { findWallets } from "./wallets.ts";
 
 export type ResolvedOptions = {
   readonly deployment: Deployment & { readonly contract: Address };

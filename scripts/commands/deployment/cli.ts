@@ -2,10 +2,10 @@
 import type { Command } from "commander";
 import { address, dataDirOption, httpUrl, tokenOption, wholeNumber } from "../../lib/arguments.ts";
 import { newCommand, UsageError } from "../../lib/command.ts";
+import type { Where } from "../../operations/deployments/open.ts";
+import { type Given, type Port, readPort, withSpec } from "../../operations/deployments/wanted.ts";
 import { withMemberOptions } from "../../target/options.ts";
 import { type GivenStandards, type Standards, standardsOf, withStandards } from "../verify/cli.ts";
-import type { Where } from "./open.ts";
-import { type Given, type Port, readPort, withSpec } from "./wanted.ts";
 
 type Named = { readonly name: string };
 type Awaited = Named & { readonly timeout: number };

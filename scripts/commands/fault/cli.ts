@@ -1,9 +1,9 @@
 /** The command line of `fault`. */
 
 import { type Command, Option } from "commander";
+import type { Action } from "../../lab/faults/action.ts";
 import { composeOption, dataDirOption, wholeNumber } from "../../lib/arguments.ts";
 import { newCommand } from "../../lib/command.ts";
-import type { Action } from "./action.ts";
 import {
   addChainCommands,
   addLeverCommands,

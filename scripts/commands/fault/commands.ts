@@ -1,10 +1,10 @@
 /** The commands of `fault`, and the action that each asks for. */
 import { Argument, type Command, InvalidArgumentError, Option } from "commander";
+import type { Action, LeverAct, NodeAct, Partition, Target } from "../../lab/faults/action.ts";
+import { targetOf } from "../../lab/faults/targets.ts";
 import { wholeNumber } from "../../lib/arguments.ts";
 import { readDuration } from "../../lib/duration.ts";
-import { linkDelayMsMax, type RpcBehaviour } from "../../testbed/cluster/control/words.ts";
-import type { Action, LeverAct, NodeAct, Partition, Target } from "./action.ts";
-import { targetOf } from "./targets.ts";
+import { linkDelayMsMax, type RpcBehaviour } from "../../local/control/words.ts";
 
 type Decide = (action: Action) => void;
 

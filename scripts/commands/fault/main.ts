@@ -1,18 +1,19 @@
 /** `fault`: causes one fault, and shows how the cluster reacts. */
+
+import type { Breakable } from "../../lab/breakable.ts";
+import type { Action } from "../../lab/faults/action.ts";
+import { carryOut } from "../../lab/faults/carryOut.ts";
+import { collectElection, formatStep, watchForNewLeader } from "../../lab/faults/election.ts";
+import { openCluster } from "../../lab/faults/open.ts";
+import { type Expected, missingIn, outdatedIn } from "../../lab/faults/reaction.ts";
+import { observeStartingState } from "../../lab/faults/startingState.ts";
+import { comparisonTable, memberTable } from "../../lab/faults/table.ts";
+import { type Observation, observeNode } from "../../lab/observation.ts";
 import { exitCodes, type Result } from "../../lib/command.ts";
 import { elapsed } from "../../lib/elapsed.ts";
 import { say } from "../../lib/terminal.ts";
 import { becomes } from "../../lib/wait.ts";
-import type { Breakable } from "../../testbed/breakable.ts";
-import { type Observation, observeNode } from "../../testbed/observation.ts";
-import type { Action } from "./action.ts";
-import { carryOut } from "./carryOut.ts";
 import { parseFaultOptions } from "./cli.ts";
-import { collectElection, formatStep, watchForNewLeader } from "./election.ts";
-import { openCluster } from "./open.ts";
-import { type Expected, missingIn, outdatedIn } from "./reaction.ts";
-import { observeStartingState } from "./startingState.ts";
-import { comparisonTable, memberTable } from "./table.ts";
 
 export async function main(args: readonly string[]): Promise<Result> {
   const options = parseFaultOptions(args);

@@ -2,10 +2,10 @@
 import { type Command, InvalidArgumentError } from "commander";
 import { address, wei, withSigner } from "../../lib/arguments.ts";
 import { newCommand } from "../../lib/command.ts";
-import type { Address } from "../deploy/deployment.ts";
-import type { SignerOptions } from "../deploy/signer.ts";
+import type { Address } from "../../operations/deploy/deployment.ts";
+import type { SignerOptions } from "../../operations/deploy/signer.ts";
+import type { Place } from "../../operations/jobs/open.ts";
 import { withCluster } from "../job/cli.ts";
-import type { Place } from "../job/open.ts";
 
 /** In the governor's order. */
 export const sides = ["against", "for", "abstain"] as const;

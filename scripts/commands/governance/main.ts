@@ -1,8 +1,8 @@
 /** `governance`: has a cluster follow the contracts by which its token's holders govern, or takes part in a vote. */
 import type { Result } from "../../lib/command.ts";
-import { act } from "./act.ts";
+import { act } from "../../operations/governance/act.ts";
+import { follow } from "../../operations/governance/follow.ts";
 import { parseGovernanceOptions } from "./cli.ts";
-import { follow } from "./follow.ts";
 import { look } from "./show.ts";
 
 export function main(args: readonly string[]): Promise<Result> {

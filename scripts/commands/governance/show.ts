@@ -9,16 +9,29 @@ import {
 import { jobBookAbi } from "../../../node/src/chain/abi/jobBook.abi.ts";
 import { membershipAbi } from "../../../node/src/chain/abi/membership.abi.ts";
 import { printable } from "../../../node/src/runtime/lib/printable.ts";
+import { formerMembershipAbi } from "../../contracts/formerFunctions.ts";
+import { governanceParts } from "../../contracts/governance.ts";
 import { columns } from "../../lib/columns.ts";
 import { exitCodes, type Result } from "../../lib/command.ts";
-import { formerMembershipAbi } from "../../testbed/chain/formerFunctions.ts";
-import { governanceParts } from "../../testbed/chain/governance.ts";
-import { etherText } from "../deploy/report.ts";
-import type { Place } from "../job/open.ts";
-import { mine, placeOf } from "./act.ts";
-import { type Address, ask, chainTime, type Governed, lengthText, tokensText } from "./ask.ts";
+import { etherText } from "../../operations/deploy/report.ts";
+import { mine, placeOf } from "../../operations/governance/act.ts";
+import {
+  type Address,
+  ask,
+  chainTime,
+  type Governed,
+  lengthText,
+  tokensText,
+} from "../../operations/governance/ask.ts";
+import {
+  type Call,
+  type Proposal,
+  phaseOf,
+  proposalBy,
+  proposalsOf,
+} from "../../operations/governance/proposals.ts";
+import type { Place } from "../../operations/jobs/open.ts";
 import type { Look } from "./cli.ts";
-import { type Call, type Proposal, phaseOf, proposalBy, proposalsOf } from "./proposals.ts";
 
 const views = {
   votes: AbiFunction.fromAbi(clusterGovernorAbi, "proposalVotes"),

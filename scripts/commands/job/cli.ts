@@ -19,10 +19,10 @@ import {
   wholeNumber,
 } from "../../lib/arguments.ts";
 import { newCommand } from "../../lib/command.ts";
+import type { Where } from "../../operations/jobs/open.ts";
+import type { Wanted, Work } from "../../operations/jobs/post.ts";
+import type { Scheduled, Series } from "../../operations/jobs/schedule.ts";
 import { withMemberOptions } from "../../target/options.ts";
-import type { Where } from "./open.ts";
-import type { Wanted, Work } from "./post.ts";
-import type { Scheduled, Series } from "./schedule.ts";
 
 export type Task =
   | { readonly kind: "post"; readonly wanted: Wanted }

@@ -1,14 +1,12 @@
 /** `job`: posts work with a reward, shows, judges and settles it, and reports good workers to other chains. */
 import { exitCodes, type Result } from "../../lib/command.ts";
 import { complain, say } from "../../lib/terminal.ts";
-import type { Market } from "../work/market.ts";
-import { callOff } from "./cancel.ts";
-import { parseJobOptions, type Task } from "./cli.ts";
-import { finish } from "./finish.ts";
-import { showLog } from "./logs.ts";
-import { openJobs, openToLook, openToSign, type Where } from "./open.ts";
-import { filesOf, type Parts, post } from "./post.ts";
-import { createReputationBook } from "./reputation.ts";
+import { callOff } from "../../operations/jobs/cancel.ts";
+import { finish } from "../../operations/jobs/finish.ts";
+import { showLog } from "../../operations/jobs/logs.ts";
+import { openJobs, openToLook, openToSign, type Where } from "../../operations/jobs/open.ts";
+import { filesOf, type Parts, post } from "../../operations/jobs/post.ts";
+import { createReputationBook } from "../../operations/jobs/reputation.ts";
 import {
   listSchedules,
   postSeries,
@@ -16,8 +14,10 @@ import {
   schedule,
   startsOf,
   unschedule,
-} from "./schedule.ts";
-import { look, textOf } from "./show.ts";
+} from "../../operations/jobs/schedule.ts";
+import { look, textOf } from "../../operations/jobs/show.ts";
+import type { Market } from "../../operations/worker/market.ts";
+import { parseJobOptions, type Task } from "./cli.ts";
 
 type Told = Pick<Result, "document" | "text">;
 

@@ -8,11 +8,14 @@
 import { z } from "zod";
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
 import { mention } from "../../lib/terminal.ts";
-import { type Access, missingGrants, readAccess } from "./access.ts";
-import { type MoveOptions, parseMoveOptions } from "./cli.ts";
-import { type Cluster, isSameChain, openCluster } from "./cluster.ts";
-import { requireKeysAtSource, requireNewerTarget, swapped } from "./direction.ts";
-import { planGovernance, timelockBehind } from "./governance.ts";
+import { type Access, missingGrants, readAccess } from "../../operations/move/access.ts";
+import { type Cluster, isSameChain, openCluster } from "../../operations/move/cluster.ts";
+import {
+  requireKeysAtSource,
+  requireNewerTarget,
+  swapped,
+} from "../../operations/move/direction.ts";
+import { planGovernance, timelockBehind } from "../../operations/move/governance.ts";
 import {
   changedKeys,
   concerned,
@@ -22,9 +25,10 @@ import {
   readCarried,
   readCarriedAt,
   recordKey,
-} from "./keys.ts";
+} from "../../operations/move/keys.ts";
+import { findUnsettled } from "../../operations/move/unsettled.ts";
+import { type MoveOptions, parseMoveOptions } from "./cli.ts";
 import { blockersOf, type Findings, reportOf } from "./report.ts";
-import { findUnsettled } from "./unsettled.ts";
 
 type Content = {
   readonly keys: Keys;

@@ -1,12 +1,12 @@
 /** Tells how far a move is, what the operator has to do, and what stays behind. */
 import * as Value from "ox/Value";
 import { shellWord } from "../../lib/shellWord.ts";
-import { type Access, type Grant, passwordUsers } from "./access.ts";
+import { type Access, type Grant, passwordUsers } from "../../operations/move/access.ts";
+import type { Cluster } from "../../operations/move/cluster.ts";
+import type { Governance } from "../../operations/move/governance.ts";
+import { type Keys, type Losses, recordKey } from "../../operations/move/keys.ts";
+import type { Unsettled } from "../../operations/move/unsettled.ts";
 import type { MoveOptions } from "./cli.ts";
-import type { Cluster } from "./cluster.ts";
-import type { Governance } from "./governance.ts";
-import { type Keys, type Losses, recordKey } from "./keys.ts";
-import type { Unsettled } from "./unsettled.ts";
 
 export type State = "blocked" | "ready" | "copied" | "changedDuringCopy" | "changedAfterCopy";
 

@@ -7,14 +7,14 @@
 
 import type { Proof } from "../../../node/src/runtime/proofs/proof.ts";
 import { patientEndpoint } from "../../lib/patientEndpoint.ts";
-import type { StepTaken } from "./certificate.ts";
-import { verifyProof as judgeProof } from "./proof.ts";
-import { contentOf, type EntryContent } from "./report.ts";
-import { readRoster, type SavedRoster } from "./roster.ts";
-import { verifyReceipt as judgeReceipt } from "./verify.ts";
+import type { StepTaken } from "../../operations/receipts/certificate.ts";
+import { verifyProof as judgeProof } from "../../operations/receipts/proof.ts";
+import { contentOf, type EntryContent } from "../../operations/receipts/report.ts";
+import { readRoster, type SavedRoster } from "../../operations/receipts/roster.ts";
+import { verifyReceipt as judgeReceipt } from "../../operations/receipts/verify.ts";
 
 // biome-ignore lint/performance/noBarrelFile: programs find all of it in one place
-export { checkKeysBy } from "../verify/keys.ts";
+export { checkKeysBy } from "../../operations/verify/keys.ts";
 
 /** Everything that a receipt is checked against. It can be kept as JSON, for checks without the chain. */
 export type Roster = SavedRoster;

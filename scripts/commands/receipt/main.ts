@@ -6,17 +6,22 @@ import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
 import { reasonOf } from "../../lib/failure.ts";
 import { readGivenText } from "../../lib/givenFile.ts";
 import { type NamesByWallet, readMemberNames } from "../../lib/memberNames.ts";
+import { withStep } from "../../operations/receipts/certificate.ts";
+import { askContract } from "../../operations/receipts/onChain.ts";
+import { isProof, verifyProof } from "../../operations/receipts/proof.ts";
+import { documentOf, tableOf } from "../../operations/receipts/report.ts";
+import {
+  loadRoster,
+  readRoster,
+  type SavedRoster,
+  writeRoster,
+} from "../../operations/receipts/roster.ts";
+import { verifyReceipt } from "../../operations/receipts/verify.ts";
+import { openContract } from "../../operations/verify/contract.ts";
 import { findChain, findComposeCluster } from "../../target/find.ts";
-import { layoutOf } from "../../testbed/cluster/layout.ts";
-import { readRecord } from "../../testbed/cluster/record.ts";
-import { openContract } from "../verify/contract.ts";
-import { withStep } from "./certificate.ts";
+import { layoutOf } from "../../target/layout.ts";
+import { readRecord } from "../../target/record.ts";
 import { parseReceiptOptions, type ReceiptOptions } from "./cli.ts";
-import { askContract } from "./onChain.ts";
-import { isProof, verifyProof } from "./proof.ts";
-import { documentOf, tableOf } from "./report.ts";
-import { loadRoster, readRoster, type SavedRoster, writeRoster } from "./roster.ts";
-import { verifyReceipt } from "./verify.ts";
 
 const callTimeoutMs = 10_000;
 

@@ -1,7 +1,7 @@
 /** Defines and checks the options of `app-compose`. */
 import { type Command, InvalidArgumentError } from "commander";
 import { newCommand } from "../../lib/command.ts";
-import type { ClusterValues } from "./appCompose.ts";
+import type { ClusterValues } from "../../operations/release/appCompose.ts";
 
 export type AppComposeOptions = {
   readonly values: ClusterValues;

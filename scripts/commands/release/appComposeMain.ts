@@ -2,11 +2,11 @@
 import { readFile, writeFile } from "node:fs/promises";
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
 import { complain } from "../../lib/terminal.ts";
-import { problemsIn, secretsIn } from "./appCompose.ts";
+import { problemsIn, secretsIn } from "../../operations/release/appCompose.ts";
+import { composeHashOf } from "../../operations/release/composeHash.ts";
+import { readFurtherServices } from "../../operations/release/furtherServices.ts";
+import { appComposeOfRelease } from "../../operations/release/machine.ts";
 import { parseAppComposeOptions } from "./appComposeCli.ts";
-import { composeHashOf } from "./composeHash.ts";
-import { readFurtherServices } from "./furtherServices.ts";
-import { appComposeOfRelease } from "./machine.ts";
 
 export async function main(args: readonly string[]): Promise<Result> {
   const options = parseAppComposeOptions(args);

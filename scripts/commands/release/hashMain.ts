@@ -6,8 +6,17 @@ import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
 import { reasonOf } from "../../lib/failure.ts";
 import { patientEndpoint } from "../../lib/patientEndpoint.ts";
 import { complain } from "../../lib/terminal.ts";
-import { changeApproval, type Outcome, type OwnerCall, ownerCall } from "./approval.ts";
-import { AppComposeError, composeHashOf, openEndsOf } from "./composeHash.ts";
+import {
+  changeApproval,
+  type Outcome,
+  type OwnerCall,
+  ownerCall,
+} from "../../operations/release/approval.ts";
+import {
+  AppComposeError,
+  composeHashOf,
+  openEndsOf,
+} from "../../operations/release/composeHash.ts";
 import { type HashOptions, parseHashOptions } from "./hashCli.ts";
 
 const callTimeoutMs = 10_000;

@@ -3,7 +3,7 @@ import { resolve } from "node:path";
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { wholeNumber } from "../../lib/arguments.ts";
 import { newCommand } from "../../lib/command.ts";
-import { nodeCountMax } from "../../testbed/cluster/ports.ts";
+import { nodeCountMax } from "../../target/ports.ts";
 
 export type SoakOptions = {
   readonly hours: number;

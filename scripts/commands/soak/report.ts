@@ -1,7 +1,8 @@
 /** Formats the verdict for people. */
+
+import { series } from "../../lab/soak/series.ts";
+import type { Accounts, Finding } from "../../lab/soak/verdict.ts";
 import { columns } from "../../lib/columns.ts";
-import { series } from "./series.ts";
-import type { Accounts, Finding } from "./verdict.ts";
 
 export type Run = {
   readonly seconds: number;

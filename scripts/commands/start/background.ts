@@ -7,7 +7,7 @@ import { appendFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import type { Result } from "../../lib/command.ts";
 import { StartError } from "../../lib/failure.ts";
-import type { Layout } from "../../testbed/cluster/layout.ts";
+import type { Layout } from "../../target/layout.ts";
 
 const program = fileURLToPath(new URL("../../main.ts", import.meta.url));
 

@@ -3,8 +3,8 @@ import { existsSync } from "node:fs";
 import { type Command, Option } from "commander";
 import { dataDirOption, wholeNumber } from "../../lib/arguments.ts";
 import { newCommand, UsageError } from "../../lib/command.ts";
-import type { Wishes } from "../../testbed/cluster/plan.ts";
-import { basePortMax, nodeCountMax } from "../../testbed/cluster/ports.ts";
+import type { Wishes } from "../../local/plan.ts";
+import { basePortMax, nodeCountMax } from "../../target/ports.ts";
 
 export type StartOptions = Wishes & {
   readonly dataDir: string;

@@ -1,11 +1,11 @@
 /** Has a cluster follow the contracts that its chain has from the start, so that votes and deployments take effect. */
 import { deploymentBookAbi } from "../../../node/src/chain/abi/deploymentBook.abi.ts";
 import { rpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { findDevelopmentBook } from "../../contracts/deploymentBook.ts";
+import { findDevelopmentGovernance, governanceParts } from "../../contracts/governance.ts";
 import { type Answer, get, put } from "../../lib/get.ts";
 import { becomes } from "../../lib/wait.ts";
-import { findDevelopmentBook } from "../../testbed/chain/deploymentBook.ts";
-import { findDevelopmentGovernance, governanceParts } from "../../testbed/chain/governance.ts";
-import { bookSource, sourceOf, sources } from "../governance/sources.ts";
+import { bookSource, sourceOf, sources } from "../../operations/governance/sources.ts";
 
 export type DevelopmentChain = {
   readonly rpcUrl: string;

@@ -1,18 +1,18 @@
 /** Runs a whole cluster on this machine until Ctrl-C, or with `--detach` until `stop`. */
 import { rpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { findContracts } from "../../contracts/contracts.ts";
+import { membershipReader } from "../../contracts/membership.ts";
 import { exitCodes, type Result } from "../../lib/command.ts";
 import { elapsed } from "../../lib/elapsed.ts";
 import { reasonOf } from "../../lib/failure.ts";
 import { get } from "../../lib/get.ts";
 import { say } from "../../lib/terminal.ts";
-import { findContracts } from "../../testbed/chain/contracts.ts";
-import { membershipReader } from "../../testbed/chain/membership.ts";
-import type { Cluster } from "../../testbed/cluster/handle.ts";
-import { startCluster } from "../../testbed/cluster/launch.ts";
-import { layoutOf } from "../../testbed/cluster/layout.ts";
-import { fetchIdentities } from "../../testbed/cluster/members/identities.ts";
-import { stopCommand, whereText } from "../../testbed/cluster/plan.ts";
-import type { OpenLevers } from "../../testbed/network/levers.ts";
+import type { Cluster } from "../../local/handle.ts";
+import { startCluster } from "../../local/launch.ts";
+import { fetchIdentities } from "../../local/members/identities.ts";
+import type { OpenLevers } from "../../local/network/levers.ts";
+import { stopCommand, whereText } from "../../local/plan.ts";
+import { layoutOf } from "../../target/layout.ts";
 import { foregroundOf, type Serving, startInBackground } from "./background.ts";
 import { parseStartOptions, type StartOptions } from "./cli.ts";
 import { keepClockForJobs } from "./clock.ts";
@@ -46,7 +46,7 @@ async function runInForeground(options: StartOptions): Promise<Result> {
 /** Not used for a cluster in the background: `stop` ends its containers, and can report that. */
 async function endContainers({ dataDir }: StartOptions): Promise<void> {
   // Loaded only now, because it would delay the start.
-  const { endWorkloads } = await import("../../testbed/cluster/workloads.ts");
+  const { endWorkloads } = await import("../../local/workloads.ts");
   const containers = await endWorkloads(layoutOf(dataDir));
   if (containers.length > 0) say(`${elapsed()} stopped ${containers.join(", ")}`);
 }
@@ -160,7 +160,7 @@ async function leversFor(
   { dataDir }: StartOptions,
   report: (line: string) => void,
 ): Promise<OpenLevers> {
-  const { openLevers } = await import("../../testbed/network/levers.ts");
+  const { openLevers } = await import("../../local/network/levers.ts");
   return openLevers(layoutOf(dataDir), report);
 }
 

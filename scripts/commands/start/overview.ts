@@ -1,12 +1,12 @@
 /** The text for users once the cluster runs: where everything runs, and what to try. */
 import { relative } from "node:path";
+import type { Contracts } from "../../contracts/contracts.ts";
 import { columns } from "../../lib/columns.ts";
-import type { Contracts } from "../../testbed/chain/contracts.ts";
-import type { Cluster, ClusterNode } from "../../testbed/cluster/handle.ts";
-import { attestationRoot } from "../../testbed/cluster/layout.ts";
-import type { Identity } from "../../testbed/cluster/members/identities.ts";
-import { host, pccsPortOf } from "../../testbed/cluster/ports.ts";
-import { readRecord } from "../../testbed/cluster/record.ts";
+import type { Cluster, ClusterNode } from "../../local/handle.ts";
+import type { Identity } from "../../local/members/identities.ts";
+import { attestationRoot } from "../../target/layout.ts";
+import { host, pccsPortOf } from "../../target/ports.ts";
+import { readRecord } from "../../target/record.ts";
 
 export type OverviewDetails = {
   /** The contract's owner: an address, and root of the store. */

@@ -2,8 +2,8 @@
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { dataDirOption, tokenOption } from "../../lib/arguments.ts";
 import { newCommand } from "../../lib/command.ts";
+import type { Others } from "../../operations/store/restore.ts";
 import { type MemberOptions, withMemberOptions } from "../../target/options.ts";
-import type { Others } from "./restore.ts";
 
 export type Task =
   | {

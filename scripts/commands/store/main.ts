@@ -1,20 +1,20 @@
 /** Saves a cluster's keys to a file, or restores them from one. */
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
 import { complain } from "../../lib/terminal.ts";
+import { isDirectory, readDirectory } from "../../operations/store/directory.ts";
+import { type DirectoryKeys, listKeys } from "../../operations/store/directoryKeys.ts";
+import { type Access, type Etcd, type Member, openEtcd } from "../../operations/store/etcd.ts";
+import { readSaved, writeSaved } from "../../operations/store/file.ts";
+import { type FormerCounter, restoreCounter } from "../../operations/store/formerCounter.ts";
+import { keysText, type LeftOut, leftOutLines } from "../../operations/store/leftOut.ts";
+import { type Restored, restoreKeys } from "../../operations/store/restore.ts";
+import { readKeys } from "../../operations/store/save.ts";
+import { createSelection, type Selection } from "../../operations/store/selection.ts";
 import { findMembers } from "../../target/find.ts";
 import { namedMembers } from "../../target/options.ts";
 import { parseVerifyOptions } from "../verify/cli.ts";
 import { judge } from "../verify/main.ts";
 import { parseStoreOptions, type StoreOptions, type Task } from "./cli.ts";
-import { isDirectory, readDirectory } from "./directory.ts";
-import { type DirectoryKeys, listKeys } from "./directoryKeys.ts";
-import { type Access, type Etcd, type Member, openEtcd } from "./etcd.ts";
-import { readSaved, writeSaved } from "./file.ts";
-import { type FormerCounter, restoreCounter } from "./formerCounter.ts";
-import { keysText, type LeftOut, leftOutLines } from "./leftOut.ts";
-import { type Restored, restoreKeys } from "./restore.ts";
-import { readKeys } from "./save.ts";
-import { createSelection, type Selection } from "./selection.ts";
 
 /** etcd's API cannot write guarded keys, so a saved file is no backup of them. */
 const notRestored =

@@ -3,10 +3,10 @@ import { printable } from "../../../node/src/runtime/lib/printable.ts";
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
 import { reasonOf, StartError } from "../../lib/failure.ts";
 import { readMemberNames } from "../../lib/memberNames.ts";
+import { composedFor, placeOf, trustOf } from "../../operations/verify/place.ts";
+import { documentOf, isAccepted, type Report, tableOf } from "../../operations/verify/report.ts";
+import { verifyCluster } from "../../operations/verify/verify.ts";
 import { parseVerifyOptions, type VerifyOptions } from "./cli.ts";
-import { composedFor, placeOf, trustOf } from "./place.ts";
-import { documentOf, isAccepted, type Report, tableOf } from "./report.ts";
-import { verifyCluster } from "./verify.ts";
 
 /**
  * Exit code 0 if every member passes every check (with `--quorum`: a quorum of them); 1 if not, or

@@ -12,8 +12,8 @@ import {
   wholeNumber,
 } from "../../lib/arguments.ts";
 import { newCommand } from "../../lib/command.ts";
+import type { Policy } from "../../operations/worker/device/policy.ts";
 import { type MemberOptions, withMemberOptions } from "../../target/options.ts";
-import type { Policy } from "./device/policy.ts";
 
 export type Parsed = MemberOptions & {
   readonly rpc?: string;

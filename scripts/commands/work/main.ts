@@ -3,19 +3,23 @@ import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
 import { reasonOf } from "../../lib/failure.ts";
 import { keyIn } from "../../lib/key.ts";
 import { say } from "../../lib/terminal.ts";
+import { accountOf } from "../../operations/jobs/account.ts";
+import {
+  containerProgram,
+  removeLeftContainers,
+  requireDocker,
+} from "../../operations/worker/container.ts";
+import { contentOf } from "../../operations/worker/content.ts";
+import type { Policy } from "../../operations/worker/device/policy.ts";
+import { settleEarnings } from "../../operations/worker/earnings.ts";
+import { beOnly, ownerOf, removeLeftFolders } from "../../operations/worker/folders.ts";
+import { type Market, openMarket } from "../../operations/worker/market.ts";
+import { memberAt } from "../../operations/worker/member.ts";
+import { wasmProgram } from "../../operations/worker/wasm.ts";
+import { work } from "../../operations/worker/worker.ts";
 import { findChain, findMembers } from "../../target/find.ts";
 import { namedMembers } from "../../target/options.ts";
-import { accountOf } from "../job/account.ts";
 import { command, lent, type Parsed } from "./cli.ts";
-import { containerProgram, removeLeftContainers, requireDocker } from "./container.ts";
-import { contentOf } from "./content.ts";
-import type { Policy } from "./device/policy.ts";
-import { settleEarnings } from "./earnings.ts";
-import { beOnly, ownerOf, removeLeftFolders } from "./folders.ts";
-import { type Market, openMarket } from "./market.ts";
-import { memberAt } from "./member.ts";
-import { wasmProgram } from "./wasm.ts";
-import { work } from "./worker.ts";
 
 const callMsMax = 30_000;
 

@@ -3,11 +3,12 @@
  *
  * To the cluster the bridge is the worker: it has the key, claims jobs, keeps their leases and submits their results.
  */
-import { contentOf } from "../../commands/work/content.ts";
-import { openMarket } from "../../commands/work/market.ts";
-import { work } from "../../commands/work/worker.ts";
+
 import { keyIn } from "../../lib/key.ts";
 import { complain, say } from "../../lib/terminal.ts";
+import { contentOf } from "../../operations/worker/content.ts";
+import { openMarket } from "../../operations/worker/market.ts";
+import { work } from "../../operations/worker/worker.ts";
 import { natsProgram } from "./program.ts";
 
 const [member = "", server = "", keyFile = "worker.key"] = process.argv.slice(2);

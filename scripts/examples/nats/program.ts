@@ -7,8 +7,8 @@ import { dirname, join } from "node:path";
 import { z } from "zod";
 import { makeFolder } from "../../../node/src/folder.ts";
 import { resultPaths } from "../../../node/src/services/jobs/resultNames.ts";
-import type { Ended, Program, Task } from "../../commands/work/program.ts";
 import { reasonOf } from "../../lib/failure.ts";
+import type { Ended, Program, Task } from "../../operations/worker/program.ts";
 import { request } from "./request.ts";
 
 const reply = z.object({

@@ -5,7 +5,7 @@ import { proveKey, walletKeyOf } from "../../../node/src/tee/keyProof.ts";
 import { guestAgent } from "../../../node/src/tee/own/agent.ts";
 import { walletOf } from "../../../node/src/tee/own/wallet.ts";
 import { run } from "../../../scripts/lib/child.ts";
-import { serves } from "../../../scripts/testbed/cluster/node.ts";
+import { serves } from "../../../scripts/local/node.ts";
 import { getJson } from "../../support/clients.ts";
 import { freePort } from "../../support/processes.ts";
 import type { Arena } from "./kit/arena.ts";

@@ -2,9 +2,9 @@
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { expect, onTestFinished } from "vitest";
-import { serves } from "../../../scripts/testbed/cluster/node.ts";
-import { retelling } from "../../../scripts/testbed/network/lies.ts";
-import type { Lie } from "../../../scripts/testbed/network/rpcProxy.ts";
+import { retelling } from "../../../scripts/local/network/lies.ts";
+import type { Lie } from "../../../scripts/local/network/rpcProxy.ts";
+import { serves } from "../../../scripts/local/node.ts";
 import { getJson, increment } from "../../support/clients.ts";
 import type { Arena } from "./kit/arena.ts";
 import type { Serve } from "./kit/falsePccs.ts";

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { expect, onTestFinished } from "vitest";
 import { createBootIdentity } from "../../../node/src/transport/identity.ts";
 import { run } from "../../../scripts/lib/child.ts";
-import { replacedExitCode, serves } from "../../../scripts/testbed/cluster/node.ts";
+import { replacedExitCode, serves } from "../../../scripts/local/node.ts";
 import { getJson, increment, type Status, startLoad } from "../../support/clients.ts";
 import { freePort } from "../../support/processes.ts";
 import type { Arena } from "./kit/arena.ts";

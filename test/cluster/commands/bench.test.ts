@@ -1,6 +1,6 @@
 import { readFileSync, rmSync } from "node:fs";
 import { expect, test } from "vitest";
-import { ownersAreKnown } from "../../../scripts/testbed/network/owner.ts";
+import { ownersAreKnown } from "../../../scripts/local/network/owner.ts";
 import { attempt } from "../../support/commandLine.ts";
 
 test("a short run measures every load, a failover and the members", async () => {

@@ -2,9 +2,9 @@
 
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { layoutOf } from "../../../scripts/testbed/cluster/layout.ts";
-import { findBasePort } from "../../../scripts/testbed/cluster/ports.ts";
-import { readRecord } from "../../../scripts/testbed/cluster/record.ts";
+import { layoutOf } from "../../../scripts/target/layout.ts";
+import { findBasePort } from "../../../scripts/target/ports.ts";
+import { readRecord } from "../../../scripts/target/record.ts";
 import { leaderIn, startedPlace } from "../../scripts/commands/fault/struck.ts";
 import { increment, runScript } from "../../scripts/commands/start/command.ts";
 import { temporaryFolder } from "../../support/folders.ts";

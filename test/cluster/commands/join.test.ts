@@ -1,9 +1,9 @@
 /** `dstack-cluster join` and `dstack-cluster leave` as a person runs them. */
 import { writeFile } from "node:fs/promises";
 import { expect, test } from "vitest";
-import { layoutOf } from "../../../scripts/testbed/cluster/layout.ts";
-import { nodePortsOf } from "../../../scripts/testbed/cluster/ports.ts";
-import { readRecord } from "../../../scripts/testbed/cluster/record.ts";
+import { layoutOf } from "../../../scripts/target/layout.ts";
+import { nodePortsOf } from "../../../scripts/target/ports.ts";
+import { readRecord } from "../../../scripts/target/record.ts";
 import {
   freePlace,
   increment,

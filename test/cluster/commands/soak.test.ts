@@ -4,7 +4,7 @@ import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, expect, test } from "vitest";
-import { type Sample, seriesNames } from "../../../scripts/commands/soak/series.ts";
+import { type Sample, seriesNames } from "../../../scripts/lab/soak/series.ts";
 import { becomes } from "../../../scripts/lib/wait.ts";
 import { launchScript } from "../../scripts/commands/start/command.ts";
 

@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { get } from "../../../scripts/lib/get.ts";
 import { identityOf } from "../../../scripts/lib/identity.ts";
 import { becomes } from "../../../scripts/lib/wait.ts";
-import { layoutOf } from "../../../scripts/testbed/cluster/layout.ts";
+import { layoutOf } from "../../../scripts/target/layout.ts";
 import {
   freePlace,
   increment,

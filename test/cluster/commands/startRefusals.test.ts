@@ -2,9 +2,9 @@ import { existsSync } from "node:fs";
 import { mkdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { layoutOf } from "../../../scripts/testbed/cluster/layout.ts";
-import { chainPortOf, nodePortsOf } from "../../../scripts/testbed/cluster/ports.ts";
-import { type ClusterRecord, readRecord } from "../../../scripts/testbed/cluster/record.ts";
+import { layoutOf } from "../../../scripts/target/layout.ts";
+import { chainPortOf, nodePortsOf } from "../../../scripts/target/ports.ts";
+import { type ClusterRecord, readRecord } from "../../../scripts/target/record.ts";
 import {
   freePlace,
   listenOn,

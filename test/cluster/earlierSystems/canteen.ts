@@ -3,7 +3,7 @@ import { expect } from "vitest";
 import { createClient } from "../../../node/client/index.ts";
 import type { counter } from "../../../node/src/services/counter/index.ts";
 import { main as deployment } from "../../../scripts/commands/deployment/main.ts";
-import { membershipReader } from "../../../scripts/testbed/chain/membership.ts";
+import { membershipReader } from "../../../scripts/contracts/membership.ts";
 import { elsewhere, leftOut, type Row, row } from "./row.ts";
 import {
   ask,
@@ -150,7 +150,7 @@ export const canteen: readonly Row[] = [
       expect(await diagnoses("nonsense")).toEqual(having(wrong));
     },
     elsewhere("test/node/config/config.test.ts", "all problems come at once"),
-    elsewhere("test/scripts/commands/doctor/local.test.ts", "a socket without an engine is ill"),
+    elsewhere("test/scripts/operations/doctor/local.test.ts", "a socket without an engine is ill"),
     elsewhere("test/cluster/deploy.test.ts", "the doctor says what is ill in one line"),
   ),
   row("C17", "debug logging adds lines", async () => {
@@ -173,10 +173,7 @@ export const canteen: readonly Row[] = [
       const { answer } = await ask("GET /", undefined, { headers: { accept: "text/html" } });
       expect(answer).toContain("console/app.js");
     },
-    elsewhere(
-      "test/containers/deployments/console.test.ts",
-      "a deployment runs on all members",
-    ),
+    elsewhere("test/containers/deployments/console.test.ts", "a deployment runs on all members"),
   ),
   row("C20", "the contract's calls have events, and carry ports", async () => {
     await order("deploy", "door", image, 1, '{"ports": [{"port": 80}]}');

@@ -3,9 +3,9 @@ import { DstackClient } from "@phala/dstack-sdk";
 import { expect } from "vitest";
 import { main as status } from "../../../scripts/commands/status.ts";
 import { main as verify } from "../../../scripts/commands/verify/main.ts";
-import { membershipReader } from "../../../scripts/testbed/chain/membership.ts";
-import { guestSocket } from "../../../scripts/testbed/cluster/layout.ts";
-import { readRecord } from "../../../scripts/testbed/cluster/record.ts";
+import { membershipReader } from "../../../scripts/contracts/membership.ts";
+import { guestSocket } from "../../../scripts/target/layout.ts";
+import { readRecord } from "../../../scripts/target/record.ts";
 import { elsewhere, late, type Row, row } from "./row.ts";
 import {
   ask,
@@ -186,7 +186,7 @@ export const distributedCounter: readonly Row[] = [
       expect(await diagnoses()).toEqual(having(...checks));
     },
     elsewhere(
-      "test/scripts/commands/doctor/local.test.ts",
+      "test/scripts/operations/doctor/local.test.ts",
       "processes that the record has forgotten",
     ),
   ),

@@ -4,7 +4,7 @@ import * as Hex from "ox/Hex";
 import { expect } from "vitest";
 import { createClient } from "../../../node/client/index.ts";
 import type { counter } from "../../../node/src/services/counter/index.ts";
-import { developer } from "../../../scripts/testbed/chain/deploymentBook.ts";
+import { developer } from "../../../scripts/contracts/deploymentBook.ts";
 import { elsewhere, late, leftOut, once, type Row, row } from "./row.ts";
 import {
   ask,
@@ -258,7 +258,7 @@ export const fogCompute: readonly Row[] = [
       await shows(path, { status: 404 });
     },
     elsewhere(
-      "test/scripts/commands/work/device/policy.test.ts",
+      "test/scripts/operations/worker/device/policy.test.ts",
       "it is free only after a calm minute",
     ),
     elsewhere("test/cluster/jobs/workflows.ts", "a browser renders a picture for the cluster"),

@@ -4,9 +4,9 @@ import * as Hex from "ox/Hex";
 import { expect } from "vitest";
 import { jobBookAbi } from "../../../node/src/chain/abi/jobBook.abi.ts";
 import { reputationBookAbi } from "../../../node/src/chain/abi/reputationBook.abi.ts";
-import { currentBuild } from "../../../scripts/testbed/chain/builds/build.ts";
-import { developer } from "../../../scripts/testbed/chain/deploymentBook.ts";
-import { reputationBookOf } from "../../../scripts/testbed/chain/reputationBook.ts";
+import { currentBuild } from "../../../scripts/contracts/builds/build.ts";
+import { developer } from "../../../scripts/contracts/deploymentBook.ts";
+import { reputationBookOf } from "../../../scripts/contracts/reputationBook.ts";
 import { elsewhere, late, once, type Row, row } from "./row.ts";
 import {
   ask,
@@ -265,11 +265,11 @@ export const lamda: readonly Row[] = [
       expect(await diagnoses(requireDatabase().url)).toEqual(having(...checks));
     },
     elsewhere(
-      "test/scripts/commands/doctor/database.test.ts",
+      "test/scripts/operations/doctor/database.test.ts",
       "a database is ill if members could not write",
     ),
     elsewhere(
-      "test/scripts/commands/doctor/chain.test.ts",
+      "test/scripts/operations/doctor/chain.test.ts",
       "one that lags, and one that refuses calls",
     ),
   ),

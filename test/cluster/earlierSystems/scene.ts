@@ -13,11 +13,11 @@ import {
   followDeploymentBook,
   followGovernance,
 } from "../../../scripts/commands/start/governance.ts";
-import { developer } from "../../../scripts/testbed/chain/deploymentBook.ts";
-import type { AdaptNode } from "../../../scripts/testbed/cluster/context.ts";
-import type { Cluster } from "../../../scripts/testbed/cluster/handle.ts";
-import { startCluster } from "../../../scripts/testbed/cluster/launch.ts";
-import { findBasePort } from "../../../scripts/testbed/cluster/ports.ts";
+import { developer } from "../../../scripts/contracts/deploymentBook.ts";
+import type { AdaptNode } from "../../../scripts/local/context.ts";
+import type { Cluster } from "../../../scripts/local/handle.ts";
+import { startCluster } from "../../../scripts/local/launch.ts";
+import { findBasePort } from "../../../scripts/target/ports.ts";
 import { type Anvil, startAnvil } from "../../support/anvil.ts";
 import { leaderSeenBy } from "../../support/clients.ts";
 import { createServer, findPostgres, type Server } from "../../support/postgres.ts";

@@ -10,13 +10,13 @@ import { jobBookAbi } from "../../../node/src/chain/abi/jobBook.abi.ts";
 import { addressOf } from "../../../node/src/services/signed.ts";
 import { sortedJson } from "../../../node/src/services/typedCall.ts";
 import { main as doctor } from "../../../scripts/commands/doctor/main.ts";
-import { accountOf, endow } from "../../../scripts/commands/job/account.ts";
-import { fund } from "../../../scripts/commands/job/book.ts";
-import { finish } from "../../../scripts/commands/job/finish.ts";
-import { openMarket } from "../../../scripts/commands/work/market.ts";
+import { developer, developmentBookOf } from "../../../scripts/contracts/deploymentBook.ts";
+import { jobAddressesOf } from "../../../scripts/contracts/jobBook.ts";
 import { receiptOf } from "../../../scripts/lib/viem.ts";
-import { developer, developmentBookOf } from "../../../scripts/testbed/chain/deploymentBook.ts";
-import { jobAddressesOf } from "../../../scripts/testbed/chain/jobBook.ts";
+import { accountOf, endow } from "../../../scripts/operations/jobs/account.ts";
+import { fund } from "../../../scripts/operations/jobs/book.ts";
+import { finish } from "../../../scripts/operations/jobs/finish.ts";
+import { openMarket } from "../../../scripts/operations/worker/market.ts";
 import { once } from "./row.ts";
 import {
   ask,

@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import * as Hex from "ox/Hex";
 import { expect } from "vitest";
-import { readRecord } from "../../../scripts/testbed/cluster/record.ts";
+import { readRecord } from "../../../scripts/target/record.ts";
 import { runExample } from "../../support/example.ts";
 import { elsewhere, late, leftOut, once, type Row, row } from "./row.ts";
 import {

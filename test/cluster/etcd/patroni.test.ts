@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { expect, onTestFinished, test } from "vitest";
-import { findBasePort } from "../../../scripts/testbed/cluster/ports.ts";
+import { findBasePort } from "../../../scripts/target/ports.ts";
 import { startedPlace } from "../../scripts/commands/fault/struck.ts";
 import { createDatabases, type Databases, findPrograms, type Programs } from "./databases.ts";
 

@@ -9,10 +9,10 @@ import {
 } from "../../../node/src/stateMachine/etcd/schema.ts";
 import { bytesOf } from "../../../node/src/store/bytes.ts";
 import { firstRevision } from "../../../node/src/store/keyspace.ts";
-import { ask } from "../../../scripts/commands/chaos/clients/etcd.ts";
-import { follow } from "../../../scripts/commands/chaos/clients/storeClients.ts";
-import { createChanges } from "../../../scripts/commands/chaos/judge/changes.ts";
-import { encodeValue } from "../../../scripts/commands/chaos/largeValues.ts";
+import { ask } from "../../../scripts/lab/chaos/clients/etcd.ts";
+import { follow } from "../../../scripts/lab/chaos/clients/storeClients.ts";
+import { createChanges } from "../../../scripts/lab/chaos/judge/changes.ts";
+import { encodeValue } from "../../../scripts/lab/chaos/largeValues.ts";
 import { becomes } from "../../../scripts/lib/wait.ts";
 import { leaderPosition, useCluster } from "../../support/cluster.ts";
 

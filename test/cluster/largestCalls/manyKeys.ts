@@ -1,6 +1,6 @@
 /** Fills a store with many small keys, so that calls which read all of them take a while. */
 
-import { manyKeys } from "../../../scripts/testbed/largestCalls/largestMessages.ts";
+import { manyKeys } from "../../../scripts/lab/largestCalls/largestMessages.ts";
 
 /** The most operations that etcd accepts in a transaction. */
 const putsAtOnce = 128;

@@ -8,11 +8,11 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
-import type { AdaptNode } from "../../../scripts/testbed/cluster/context.ts";
-import type { Cluster, ClusterNode } from "../../../scripts/testbed/cluster/handle.ts";
-import { nodeName } from "../../../scripts/testbed/cluster/node.ts";
-import type { LargeCall } from "../../../scripts/testbed/largestCalls/call.ts";
-import { send } from "../../../scripts/testbed/largestCalls/call.ts";
+import type { LargeCall } from "../../../scripts/lab/largestCalls/call.ts";
+import { send } from "../../../scripts/lab/largestCalls/call.ts";
+import type { AdaptNode } from "../../../scripts/local/context.ts";
+import type { Cluster, ClusterNode } from "../../../scripts/local/handle.ts";
+import { nodeName } from "../../../scripts/local/node.ts";
 import type { Status } from "../../support/clients.ts";
 import type { PutReport } from "./secondClient.ts";
 

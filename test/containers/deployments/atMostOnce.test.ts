@@ -9,10 +9,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { layoutOf } from "../../../scripts/testbed/cluster/layout.ts";
-import { findBasePort, whileBuildingMs } from "../../../scripts/testbed/cluster/ports.ts";
-import { startProcesses } from "../../../scripts/testbed/processes/subject.ts";
-import type { Subject } from "../../../scripts/testbed/subject.ts";
+import { startProcesses } from "../../../scripts/lab/processes/subject.ts";
+import type { Subject } from "../../../scripts/lab/subject.ts";
+import { layoutOf } from "../../../scripts/target/layout.ts";
+import { findBasePort, whileBuildingMs } from "../../../scripts/target/ports.ts";
 import { docker } from "../project.ts";
 import { containersOf, engineSocket, unique } from "./members.ts";
 

@@ -1,6 +1,6 @@
 /** Nodes that are containers themselves, as in a CVM. Their workloads run beside them, on the same engine. */
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
-import { findBasePort, whileBuildingMs } from "../../../scripts/testbed/cluster/ports.ts";
+import { findBasePort, whileBuildingMs } from "../../../scripts/target/ports.ts";
 import { docker, openProject, type Project } from "../project.ts";
 import { containersOf, unique } from "./members.ts";
 

@@ -5,9 +5,9 @@ import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { expect } from "vitest";
 import type { viewOf } from "../../../node/src/services/deployments/views.ts";
-import type { Cluster } from "../../../scripts/testbed/cluster/handle.ts";
-import { startCluster } from "../../../scripts/testbed/cluster/launch.ts";
-import { findBasePort, whileBuildingMs } from "../../../scripts/testbed/cluster/ports.ts";
+import type { Cluster } from "../../../scripts/local/handle.ts";
+import { startCluster } from "../../../scripts/local/launch.ts";
+import { findBasePort, whileBuildingMs } from "../../../scripts/target/ports.ts";
 import { docker } from "../project.ts";
 
 export const engineSocket = "/var/run/docker.sock";

@@ -3,11 +3,11 @@ import { once } from "node:events";
 import { createServer as createHttpServer, request } from "node:http";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { WebSocket, WebSocketServer } from "ws";
-import { withBudget } from "../../../scripts/commands/adapter/budget.ts";
-import { refuse } from "../../../scripts/commands/adapter/fields.ts";
-import { keepLeases } from "../../../scripts/commands/adapter/leases.ts";
-import { paymentsBy, sayHalfPosted } from "../../../scripts/commands/adapter/payments.ts";
-import { createServer } from "../../../scripts/commands/adapter/server.ts";
+import { withBudget } from "../../../scripts/operations/adapter/budget.ts";
+import { refuse } from "../../../scripts/operations/adapter/fields.ts";
+import { keepLeases } from "../../../scripts/operations/adapter/leases.ts";
+import { paymentsBy, sayHalfPosted } from "../../../scripts/operations/adapter/payments.ts";
+import { createServer } from "../../../scripts/operations/adapter/server.ts";
 import { listenLocally } from "../../support/servers.ts";
 
 const frontend = "http://localhost:3000";

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { main } from "../../../scripts/commands/admission.ts";
-import { layoutOf } from "../../../scripts/testbed/cluster/layout.ts";
-import { writeRecord } from "../../../scripts/testbed/cluster/record.ts";
+import { layoutOf } from "../../../scripts/target/layout.ts";
+import { writeRecord } from "../../../scripts/target/record.ts";
 import { temporaryFolder } from "../../support/folders.ts";
 import { serveHttp } from "../../support/servers.ts";
 

@@ -5,9 +5,9 @@ import { readWorkloads, workloadsContract } from "../../../node/src/chain/contra
 import { rpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { main } from "../../../scripts/commands/workload.ts";
 import { identityOf } from "../../../scripts/lib/identity.ts";
-import { layoutOf } from "../../../scripts/testbed/cluster/layout.ts";
-import { chainPortOf } from "../../../scripts/testbed/cluster/ports.ts";
-import { writeRecord } from "../../../scripts/testbed/cluster/record.ts";
+import { layoutOf } from "../../../scripts/target/layout.ts";
+import { chainPortOf } from "../../../scripts/target/ports.ts";
+import { writeRecord } from "../../../scripts/target/record.ts";
 import { type Anvil, startAnvil } from "../../support/anvil.ts";
 import { temporaryFolder } from "../../support/folders.ts";
 import { deployMembership } from "../../support/membership.ts";

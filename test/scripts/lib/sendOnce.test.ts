@@ -3,10 +3,10 @@ import { generatePrivateKey } from "viem/accounts";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { type Endpoint, RpcRefusal, rpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { unreachable } from "../../../node/src/chain/errors.ts";
-import { accountOf, endow } from "../../../scripts/commands/job/account.ts";
 import { patient } from "../../../scripts/lib/patientEndpoint.ts";
 import { sendOnce } from "../../../scripts/lib/sendOnce.ts";
 import { viemAt } from "../../../scripts/lib/viem.ts";
+import { accountOf, endow } from "../../../scripts/operations/jobs/account.ts";
 import { type Anvil, startAnvil } from "../../support/anvil.ts";
 
 let anvil: Anvil;

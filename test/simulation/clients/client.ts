@@ -6,7 +6,7 @@
  */
 
 import type { Term } from "../../../node/src/consensus/state/ids.ts";
-import type { Operation } from "../../../scripts/commands/chaos/judge/linearizability.ts";
+import type { Operation } from "../../../scripts/lab/chaos/judge/linearizability.ts";
 import type { Random } from "../../../scripts/lib/random.ts";
 
 export type Answer<Output> =

@@ -5,7 +5,7 @@ import {
   termToConfirm,
 } from "../../../node/src/consensus/replication/reads.ts";
 import { encodeIncrement } from "../../../node/src/stateMachine/request.ts";
-import type { CounterInput } from "../../../scripts/commands/chaos/judge/counterModel.ts";
+import type { CounterInput } from "../../../scripts/lab/chaos/judge/counterModel.ts";
 import type { CallAnswer } from "../process/calls.ts";
 import type { Process } from "../process/process.ts";
 import { isAstray } from "../world/host.ts";

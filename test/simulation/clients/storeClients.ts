@@ -20,20 +20,20 @@ import {
   drawTransaction,
   prefix,
   requestOf,
-} from "../../../scripts/commands/chaos/clients/transaction.ts";
+} from "../../../scripts/lab/chaos/clients/transaction.ts";
 import {
   type Changes,
   createChanges,
   type Event,
   eventOf,
-} from "../../../scripts/commands/chaos/judge/changes.ts";
-import { brokenLeases, type Lease } from "../../../scripts/commands/chaos/judge/leases.ts";
+} from "../../../scripts/lab/chaos/judge/changes.ts";
+import { brokenLeases, type Lease } from "../../../scripts/lab/chaos/judge/leases.ts";
 import {
   type Answer as Answered,
   faultsIn,
   type Held,
   type Transaction,
-} from "../../../scripts/commands/chaos/judge/storeHistory.ts";
+} from "../../../scripts/lab/chaos/judge/storeHistory.ts";
 import { Violation } from "../oracle/violation.ts";
 import type { Process } from "../process/process.ts";
 import { isAstray } from "../world/host.ts";

@@ -7,16 +7,12 @@ import { memberId } from "../../../../node/src/consensus/state/ids.ts";
 import type { BootProof } from "../../../../node/src/runtime/attestation.ts";
 import type { Block } from "../../../../node/src/runtime/ports.ts";
 import type { Command } from "../../../../scripts/lib/child.ts";
-import type { Cluster } from "../../../../scripts/testbed/cluster/handle.ts";
-import { startCluster } from "../../../../scripts/testbed/cluster/launch.ts";
-import { guestSocket } from "../../../../scripts/testbed/cluster/layout.ts";
-import { rpcUrlOf } from "../../../../scripts/testbed/cluster/node.ts";
-import {
-  findBasePort,
-  nodePortsOf,
-  pccsPortOf,
-} from "../../../../scripts/testbed/cluster/ports.ts";
-import { readRecord } from "../../../../scripts/testbed/cluster/record.ts";
+import type { Cluster } from "../../../../scripts/local/handle.ts";
+import { startCluster } from "../../../../scripts/local/launch.ts";
+import { rpcUrlOf } from "../../../../scripts/local/node.ts";
+import { guestSocket } from "../../../../scripts/target/layout.ts";
+import { findBasePort, nodePortsOf, pccsPortOf } from "../../../../scripts/target/ports.ts";
+import { readRecord } from "../../../../scripts/target/record.ts";
 import {
   type Counter,
   getJson,

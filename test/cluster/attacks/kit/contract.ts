@@ -6,8 +6,8 @@ import { RpcRefusal, rpcEndpoint } from "../../../../node/src/chain/endpoints/rp
 import { revertText } from "../../../../node/src/chain/errors.ts";
 import type { BootKey } from "../../../../node/src/consensus/state/ids.ts";
 import type { Enclave } from "../../../../node/src/tee/own/enclave.ts";
-import { membershipReader } from "../../../../scripts/testbed/chain/membership.ts";
-import { openOutbox } from "../../../../scripts/testbed/chain/outbox.ts";
+import { membershipReader } from "../../../../scripts/contracts/membership.ts";
+import { openOutbox } from "../../../../scripts/contracts/outbox.ts";
 import { rpc } from "../../../support/anvil.ts";
 import { patienceMs } from "../../../support/patience.ts";
 

@@ -1,5 +1,5 @@
 /** The chain as a host shows it to its node: the truth, except for the host's changes. */
-import type { Lie } from "../../../../scripts/testbed/network/rpcProxy.ts";
+import type { Lie } from "../../../../scripts/local/network/rpcProxy.ts";
 import { startRpcProxy } from "../../../support/rpcProxy.ts";
 
 export type FalseChain = {

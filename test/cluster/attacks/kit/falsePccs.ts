@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { createServer } from "node:http";
 import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
-import { listen } from "../../../../scripts/testbed/network/peerProxy.ts";
+import { listen } from "../../../../scripts/local/network/peerProxy.ts";
 
 export type Served = {
   readonly status: number;

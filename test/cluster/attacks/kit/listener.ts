@@ -3,7 +3,7 @@ import { createServer, type TLSSocket } from "node:tls";
 import { onTestFinished } from "vitest";
 import type { Frame } from "../../../../node/src/transport/codec.ts";
 import { tlsOptions } from "../../../../node/src/transport/identity.ts";
-import { listen } from "../../../../scripts/testbed/network/peerProxy.ts";
+import { listen } from "../../../../scripts/local/network/peerProxy.ts";
 import { type Attacker, type Contract, helloOf, speakOver } from "./attacker.ts";
 
 export type Listener = {

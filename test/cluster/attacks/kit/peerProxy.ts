@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { connect as connectPlain, createServer, type Socket } from "node:net";
 import { connect, createServer as createTlsServer, type TLSSocket } from "node:tls";
 import { type BootIdentity, tlsOptions } from "../../../../node/src/transport/identity.ts";
-import { listen } from "../../../../scripts/testbed/network/peerProxy.ts";
+import { listen } from "../../../../scripts/local/network/peerProxy.ts";
 
 export type Behaviour =
   | { readonly kind: "relay"; readonly port: number }

@@ -1,7 +1,7 @@
 /** An unrelated service on the network, which no member should contact. */
 import { createServer, type Socket } from "node:net";
 import { onTestFinished } from "vitest";
-import { listen } from "../../../../scripts/testbed/network/peerProxy.ts";
+import { listen } from "../../../../scripts/local/network/peerProxy.ts";
 
 export type Trap = {
   /** host:port */

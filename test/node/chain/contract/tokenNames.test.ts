@@ -7,7 +7,7 @@ import {
   RpcRefusal,
   rpcEndpoint,
 } from "../../../../node/src/chain/endpoints/rpc.ts";
-import { mintingFor } from "../../../../scripts/testbed/chain/tokens.ts";
+import { mintingFor } from "../../../../scripts/contracts/tokens.ts";
 import { type Anvil, startAnvil } from "../../../support/anvil.ts";
 import { deployMembership, transact } from "../../../support/membership.ts";
 

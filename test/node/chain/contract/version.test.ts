@@ -8,8 +8,8 @@ import {
   RpcRefusal,
   rpcEndpoint,
 } from "../../../../node/src/chain/endpoints/rpc.ts";
-import { readRoster } from "../../../../scripts/commands/receipt/roster.ts";
-import { membershipReader } from "../../../../scripts/testbed/chain/membership.ts";
+import { membershipReader } from "../../../../scripts/contracts/membership.ts";
+import { readRoster } from "../../../../scripts/operations/receipts/roster.ts";
 import { faultOf } from "../../../support/faults.ts";
 import { deployMembership } from "../../../support/membership.ts";
 import { patienceMs } from "../../../support/patience.ts";

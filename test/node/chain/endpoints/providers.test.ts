@@ -12,7 +12,7 @@ import {
   overDailyLimit,
   overRateLimit,
   stillIndexing,
-} from "../../../../scripts/testbed/network/providers.ts";
+} from "../../../../scripts/local/network/providers.ts";
 import { type RpcProxy, startRpcProxy, type Tamper } from "../../../support/rpcProxy.ts";
 import { bootKeyOf, lastTransaction, startWorld, type World } from "../nodes.ts";
 

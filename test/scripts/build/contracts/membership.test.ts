@@ -29,11 +29,11 @@ import { noHash, term } from "../../../../node/src/consensus/state/ids.ts";
 import type { Proof } from "../../../../node/src/runtime/proofs/proof.ts";
 import { counterKey } from "../../../../node/src/stateMachine/counter.ts";
 import { sha256Chain, sha256Tree } from "../../../../node/src/storage/digest.ts";
-import { membershipBytecode } from "../../../../scripts/testbed/chain/membership.bytecode.ts";
+import { membershipBytecode } from "../../../../scripts/contracts/membership.bytecode.ts";
 import {
   receiptVerifierAbi,
   receiptVerifierBytecode,
-} from "../../../../scripts/testbed/chain/receiptVerifier.ts";
+} from "../../../../scripts/contracts/receiptVerifier.ts";
 import { type Anvil, startAnvil } from "../../../support/anvil.ts";
 import { proofOf as stateProofOf } from "../../commands/receipt/samples.ts";
 import { keyProofOf, signedTypes } from "./signing.ts";

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { reportOf } from "../../../../scripts/commands/bench/report.ts";
-import type { Measurement } from "../../../../scripts/commands/bench/throughput.ts";
-import { combine } from "../../../../scripts/commands/bench/throughput.ts";
+import type { Measurement } from "../../../../scripts/lab/bench/throughput.ts";
+import { combine } from "../../../../scripts/lab/bench/throughput.ts";
 import { percentile } from "../../../../scripts/lib/percentile.ts";
 
 const measurement = (change: Partial<Measurement>): Measurement => ({

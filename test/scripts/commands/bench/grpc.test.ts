@@ -3,14 +3,14 @@ import { once } from "node:events";
 import { createServer, type Http2Server, type ServerHttp2Stream } from "node:http2";
 import type { AddressInfo } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
-import { runCalls } from "../../../../scripts/commands/bench/load/etcd/callLoop.ts";
+import { runCalls } from "../../../../scripts/lab/bench/load/etcd/callLoop.ts";
 import {
   createFrameReader,
   createMessageReader,
   type Frame,
   frame,
-} from "../../../../scripts/commands/bench/load/etcd/frames.ts";
-import { runWatchers } from "../../../../scripts/commands/bench/load/etcd/watchers.ts";
+} from "../../../../scripts/lab/bench/load/etcd/frames.ts";
+import { runWatchers } from "../../../../scripts/lab/bench/load/etcd/watchers.ts";
 import { pauseUntil } from "../../../support/pauses.ts";
 
 const message = Buffer.from([0, 0, 0, 0, 2, 7, 7]);

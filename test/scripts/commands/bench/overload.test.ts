@@ -1,11 +1,8 @@
 import { expect, test } from "vitest";
-import {
-  type Answer,
-  createAnswerReader,
-} from "../../../../scripts/commands/bench/load/answers.ts";
-import { runClosedLoop } from "../../../../scripts/commands/bench/load/closedLoop.ts";
-import { runOpenLoop } from "../../../../scripts/commands/bench/load/openLoop.ts";
-import { runProbe } from "../../../../scripts/commands/bench/load/probe.ts";
+import { type Answer, createAnswerReader } from "../../../../scripts/lab/bench/load/answers.ts";
+import { runClosedLoop } from "../../../../scripts/lab/bench/load/closedLoop.ts";
+import { runOpenLoop } from "../../../../scripts/lab/bench/load/openLoop.ts";
+import { runProbe } from "../../../../scripts/lab/bench/load/probe.ts";
 import { patienceMs } from "../../../support/patience.ts";
 import { pauseUntil } from "../../../support/pauses.ts";
 import { serveHttp } from "../../../support/servers.ts";

@@ -5,14 +5,14 @@ import {
   firstAcknowledgement,
   untilShown,
   writeNewest,
-} from "../../../../scripts/commands/bench/recovery/acknowledgement.ts";
-import { type Fault, faults } from "../../../../scripts/commands/bench/recovery/faults.ts";
-import { measureRecovery } from "../../../../scripts/commands/bench/recovery/measure.ts";
-import { openPeerNetwork } from "../../../../scripts/commands/bench/recovery/network.ts";
-import { reportRecovery } from "../../../../scripts/commands/bench/recovery/report.ts";
-import type { Subject } from "../../../../scripts/commands/bench/subject.ts";
-import { ownersAreKnown } from "../../../../scripts/testbed/network/owner.ts";
-import { listen } from "../../../../scripts/testbed/network/peerProxy.ts";
+} from "../../../../scripts/lab/bench/recovery/acknowledgement.ts";
+import { type Fault, faults } from "../../../../scripts/lab/bench/recovery/faults.ts";
+import { measureRecovery } from "../../../../scripts/lab/bench/recovery/measure.ts";
+import { openPeerNetwork } from "../../../../scripts/lab/bench/recovery/network.ts";
+import { reportRecovery } from "../../../../scripts/lab/bench/recovery/report.ts";
+import type { Subject } from "../../../../scripts/lab/bench/subject.ts";
+import { ownersAreKnown } from "../../../../scripts/local/network/owner.ts";
+import { listen } from "../../../../scripts/local/network/peerProxy.ts";
 import { patience } from "../../../support/patience.ts";
 import { serveHttp } from "../../../support/servers.ts";
 

@@ -1,7 +1,7 @@
 import { createServer } from "node:http";
 import { expect, test } from "vitest";
-import { startDeploymentClient } from "../../../../scripts/commands/chaos/clients/deploymentClient.ts";
-import type { SubjectNode, Workloads } from "../../../../scripts/testbed/subject.ts";
+import { startDeploymentClient } from "../../../../scripts/lab/chaos/clients/deploymentClient.ts";
+import type { SubjectNode, Workloads } from "../../../../scripts/lab/subject.ts";
 import { listenLocally } from "../../../support/servers.ts";
 
 test("a removal whose answer got lost was taken all the same, once nothing is left", async () => {

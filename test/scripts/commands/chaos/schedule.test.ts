@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { allFaults } from "../../../../scripts/commands/chaos/faults/all.ts";
-import { drawSchedule } from "../../../../scripts/commands/chaos/schedule/schedule.ts";
+import { allFaults } from "../../../../scripts/lab/chaos/faults/all.ts";
+import { drawSchedule } from "../../../../scripts/lab/chaos/schedule/schedule.ts";
 
 const options = { faults: allFaults, nodeCount: 3, durationMs: 120_000, each: false };
 const shownOf = (seed: number) =>

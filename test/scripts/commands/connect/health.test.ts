@@ -6,8 +6,8 @@ import { connect } from "node:net";
 import { text } from "node:stream/consumers";
 import { expect, onTestFinished, test } from "vitest";
 import { createTlsIdentity } from "../../../../node/src/transport/identity.ts";
-import { type Member, openTunnel } from "../../../../scripts/commands/connect/tunnel.ts";
-import { pinOf } from "../../../../scripts/commands/verify/channel.ts";
+import { type Member, openTunnel } from "../../../../scripts/operations/connect/tunnel.ts";
+import { pinOf } from "../../../../scripts/operations/verify/channel.ts";
 import { listenLocally, portOf } from "../../../support/servers.ts";
 
 const host = "127.0.0.1";

@@ -1,7 +1,7 @@
 /** Settings that a person has to give once, and those that may not change. */
 import { expect, test } from "vitest";
-import { chooseDeployment } from "../../../../scripts/commands/deploy/chooseDeployment.ts";
 import { parseDeployOptions } from "../../../../scripts/commands/deploy/cli.ts";
+import { chooseDeployment } from "../../../../scripts/operations/deploy/chooseDeployment.ts";
 
 const optionsOf = (...args: readonly string[]) =>
   parseDeployOptions(["--rpc", "http://127.0.0.1:8545", ...args]);

@@ -2,15 +2,15 @@
 import * as Hex from "ox/Hex";
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import { type Endpoint, rpcEndpoint } from "../../../../node/src/chain/endpoints/rpc.ts";
-import { locate, missingContracts } from "../../../../scripts/commands/deploy/contracts.ts";
-import type { Address, Deployment } from "../../../../scripts/commands/deploy/deployment.ts";
-import { votesOf } from "../../../../scripts/commands/deploy/votes.ts";
-import { type Build, releasedBuilds } from "../../../../scripts/testbed/chain/builds/build.ts";
-import { findContracts } from "../../../../scripts/testbed/chain/contracts.ts";
-import { deploymentBookOf, developer } from "../../../../scripts/testbed/chain/deploymentBook.ts";
-import { type Creation, factory } from "../../../../scripts/testbed/chain/factory.ts";
-import { governanceOf, timelockOf } from "../../../../scripts/testbed/chain/governance.ts";
-import { jobAddressesOf, jobContractsOf } from "../../../../scripts/testbed/chain/jobBook.ts";
+import { type Build, releasedBuilds } from "../../../../scripts/contracts/builds/build.ts";
+import { findContracts } from "../../../../scripts/contracts/contracts.ts";
+import { deploymentBookOf, developer } from "../../../../scripts/contracts/deploymentBook.ts";
+import { type Creation, factory } from "../../../../scripts/contracts/factory.ts";
+import { governanceOf, timelockOf } from "../../../../scripts/contracts/governance.ts";
+import { jobAddressesOf, jobContractsOf } from "../../../../scripts/contracts/jobBook.ts";
+import { locate, missingContracts } from "../../../../scripts/operations/deploy/contracts.ts";
+import type { Address, Deployment } from "../../../../scripts/operations/deploy/deployment.ts";
+import { votesOf } from "../../../../scripts/operations/deploy/votes.ts";
 import { type Anvil, startAnvil } from "../../../support/anvil.ts";
 import { transact } from "../../../support/membership.ts";
 import { patienceMs } from "../../../support/patience.ts";
@@ -20,15 +20,15 @@ import { blankDeployment } from "./samples.ts";
 const { changed } = vi.hoisted(() => ({
   changed: (bytecode: unknown) => String(bytecode).replace(/.{4}(?=.{16}$)/, "ffff"),
 }));
-vi.mock("../../../../scripts/testbed/chain/jobBook.bytecode.ts", async (original) => {
+vi.mock("../../../../scripts/contracts/jobBook.bytecode.ts", async (original) => {
   const { jobBookBytecode } = await original<Record<string, unknown>>();
   return { jobBookBytecode: changed(jobBookBytecode) };
 });
-vi.mock("../../../../scripts/testbed/chain/deploymentBook.bytecode.ts", async (original) => {
+vi.mock("../../../../scripts/contracts/deploymentBook.bytecode.ts", async (original) => {
   const { deploymentBookBytecode } = await original<Record<string, unknown>>();
   return { deploymentBookBytecode: changed(deploymentBookBytecode) };
 });
-vi.mock("../../../../scripts/testbed/chain/governance.bytecode.ts", async (original) => {
+vi.mock("../../../../scripts/contracts/governance.bytecode.ts", async (original) => {
   const { clusterGovernanceBytecode, ...rest } = await original<Record<string, unknown>>();
   return { ...rest, clusterGovernanceBytecode: changed(clusterGovernanceBytecode) };
 });

@@ -1,4 +1,4 @@
-import type { Deployment } from "../../../../scripts/commands/deploy/deployment.ts";
+import type { Deployment } from "../../../../scripts/operations/deploy/deployment.ts";
 
 /** The fields of a deployment that has allowed nothing and has no members yet. */
 export const blankDeployment = {

@@ -2,13 +2,13 @@
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { rpcEndpoint } from "../../../../node/src/chain/endpoints/rpc.ts";
 import { parseDeployOptions } from "../../../../scripts/commands/deploy/cli.ts";
+import { resolveOptions } from "../../../../scripts/commands/deploy/resolveOptions.ts";
 import {
   type Address,
   type Deployment,
   writeDeployment,
-} from "../../../../scripts/commands/deploy/deployment.ts";
-import { recordMadeUp } from "../../../../scripts/commands/deploy/rehearse.ts";
-import { resolveOptions } from "../../../../scripts/commands/deploy/resolveOptions.ts";
+} from "../../../../scripts/operations/deploy/deployment.ts";
+import { recordMadeUp } from "../../../../scripts/operations/deploy/rehearse.ts";
 import { type Anvil, startAnvil } from "../../../support/anvil.ts";
 import { temporaryFolder } from "../../../support/folders.ts";
 import { deployKms, type Kms } from "../../../support/kms.ts";

@@ -1,9 +1,9 @@
 /** `deployment versions` and `rollback` say what differs between versions. */
 import { expect, test } from "vitest";
 import { deploymentsOn } from "../../../../node/src/services/deployments/index.ts";
-import type { Cluster } from "../../../../scripts/commands/deployment/open.ts";
-import { rollBack } from "../../../../scripts/commands/deployment/rollBack.ts";
-import { versionsOf } from "../../../../scripts/commands/deployment/tables.ts";
+import type { Cluster } from "../../../../scripts/operations/deployments/open.ts";
+import { rollBack } from "../../../../scripts/operations/deployments/rollBack.ts";
+import { versionsOf } from "../../../../scripts/operations/deployments/tables.ts";
 import { createFleet, image } from "../../../node/services/deployments/fleet.ts";
 
 async function afterUpdate(): Promise<Pick<Cluster, "call">> {

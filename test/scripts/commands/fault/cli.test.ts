@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test, vi } from "vitest";
-import type { Action, LeverAct, Target } from "../../../../scripts/commands/fault/action.ts";
 import { parseFaultOptions } from "../../../../scripts/commands/fault/cli.ts";
+import type { Action, LeverAct, Target } from "../../../../scripts/lab/faults/action.ts";
 
 const actionOf = (line: string) => parseFaultOptions(line.split(" ")).action;
 

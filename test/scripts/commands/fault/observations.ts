@@ -1,5 +1,5 @@
 /** Observations of clusters, written by hand. */
-import type { Observation, ObservedNode } from "../../../../scripts/testbed/observation.ts";
+import type { Observation, ObservedNode } from "../../../../scripts/lab/observation.ts";
 
 export const urlOf = (number: number) => `http://127.0.0.1:${8_080 + number}`;
 

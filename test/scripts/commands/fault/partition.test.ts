@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
-import type { Target } from "../../../../scripts/commands/fault/action.ts";
-import { carryOut } from "../../../../scripts/commands/fault/carryOut.ts";
-import type { Breakable } from "../../../../scripts/testbed/breakable.ts";
-import type { LeverRequest } from "../../../../scripts/testbed/cluster/control/words.ts";
+import type { Breakable } from "../../../../scripts/lab/breakable.ts";
+import type { Target } from "../../../../scripts/lab/faults/action.ts";
+import { carryOut } from "../../../../scripts/lab/faults/carryOut.ts";
+import type { LeverRequest } from "../../../../scripts/local/control/words.ts";
 import { wellObservation } from "./observations.ts";
 
 async function cut(targets: readonly Target[], from?: readonly Target[], oneWay = false) {

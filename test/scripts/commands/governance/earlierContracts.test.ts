@@ -7,22 +7,18 @@ import * as Hex from "ox/Hex";
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import { jobBookAbi } from "../../../../node/src/chain/abi/jobBook.abi.ts";
 import { rpcEndpoint } from "../../../../node/src/chain/endpoints/rpc.ts";
-import { chainTime, isOfEarlierRelease } from "../../../../scripts/commands/governance/ask.ts";
 import { main } from "../../../../scripts/commands/governance/main.ts";
-import { sourceOf } from "../../../../scripts/commands/governance/sources.ts";
-import { accountOf, endow } from "../../../../scripts/commands/job/account.ts";
-import { feeLimitOf, fund } from "../../../../scripts/commands/job/book.ts";
-import { finish } from "../../../../scripts/commands/job/finish.ts";
-import type { Market } from "../../../../scripts/commands/work/market.ts";
-import { releasedBuilds } from "../../../../scripts/testbed/chain/builds/build.ts";
-import { developer } from "../../../../scripts/testbed/chain/deploymentBook.ts";
-import { creationOf, factory } from "../../../../scripts/testbed/chain/factory.ts";
-import {
-  governanceOf,
-  governanceParts,
-  pace,
-} from "../../../../scripts/testbed/chain/governance.ts";
-import { openOutbox } from "../../../../scripts/testbed/chain/outbox.ts";
+import { releasedBuilds } from "../../../../scripts/contracts/builds/build.ts";
+import { developer } from "../../../../scripts/contracts/deploymentBook.ts";
+import { creationOf, factory } from "../../../../scripts/contracts/factory.ts";
+import { governanceOf, governanceParts, pace } from "../../../../scripts/contracts/governance.ts";
+import { openOutbox } from "../../../../scripts/contracts/outbox.ts";
+import { chainTime, isOfEarlierRelease } from "../../../../scripts/operations/governance/ask.ts";
+import { sourceOf } from "../../../../scripts/operations/governance/sources.ts";
+import { accountOf, endow } from "../../../../scripts/operations/jobs/account.ts";
+import { feeLimitOf, fund } from "../../../../scripts/operations/jobs/book.ts";
+import { finish } from "../../../../scripts/operations/jobs/finish.ts";
+import type { Market } from "../../../../scripts/operations/worker/market.ts";
 import { type Anvil, startAnvil } from "../../../support/anvil.ts";
 import { patienceMs } from "../../../support/patience.ts";
 

@@ -8,15 +8,15 @@ import { membershipAbi } from "../../../../node/src/chain/abi/membership.abi.ts"
 import { rpcEndpoint } from "../../../../node/src/chain/endpoints/rpc.ts";
 import { ballotToSign } from "../../../../node/src/services/governance/ballot.ts";
 import { main } from "../../../../scripts/commands/governance/main.ts";
-import { developer } from "../../../../scripts/testbed/chain/deploymentBook.ts";
-import { factory } from "../../../../scripts/testbed/chain/factory.ts";
+import { developer } from "../../../../scripts/contracts/deploymentBook.ts";
+import { factory } from "../../../../scripts/contracts/factory.ts";
 import {
   type GovernanceParts,
   governanceOf,
   governanceParts,
   pace,
-} from "../../../../scripts/testbed/chain/governance.ts";
-import { openOutbox } from "../../../../scripts/testbed/chain/outbox.ts";
+} from "../../../../scripts/contracts/governance.ts";
+import { openOutbox } from "../../../../scripts/contracts/outbox.ts";
 import { type Anvil, startAnvil } from "../../../support/anvil.ts";
 import { temporaryFolder } from "../../../support/folders.ts";
 import { deployMembership } from "../../../support/membership.ts";

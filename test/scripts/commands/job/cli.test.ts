@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import { parseJobOptions } from "../../../../scripts/commands/job/cli.ts";
-import { startsOf } from "../../../../scripts/commands/job/schedule.ts";
+import { startsOf } from "../../../../scripts/operations/jobs/schedule.ts";
 
 const post = (...options: readonly string[]) =>
   parseJobOptions(["post", "--module", "a.wasm", "--reward", "1", ...options]);

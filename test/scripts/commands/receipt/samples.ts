@@ -10,7 +10,7 @@ import { createReceipts } from "../../../../node/src/runtime/proofs/receipts.ts"
 import { createStateMachine } from "../../../../node/src/stateMachine/stateMachine.ts";
 import { bytesOf } from "../../../../node/src/store/bytes.ts";
 import { finish } from "../../../../node/src/store/steps.ts";
-import type { SavedRoster } from "../../../../scripts/commands/receipt/roster.ts";
+import type { SavedRoster } from "../../../../scripts/operations/receipts/roster.ts";
 import { raising, storeOptions } from "../../../support/raising.ts";
 import {
   addressIn,

@@ -1,4 +1,4 @@
-import type { Release } from "../../../../scripts/commands/release/records.ts";
+import type { Release } from "../../../../scripts/operations/release/records.ts";
 
 export const digest = `sha256:${"ab".repeat(32)}`;
 

@@ -8,9 +8,9 @@ import { onTestFinished } from "vitest";
 import { isRunning } from "../../../../scripts/lib/identity.ts";
 import type { RecordedProcess } from "../../../../scripts/lib/supervisor.ts";
 import { becomes } from "../../../../scripts/lib/wait.ts";
-import { layoutOf } from "../../../../scripts/testbed/cluster/layout.ts";
-import { findBasePort } from "../../../../scripts/testbed/cluster/ports.ts";
-import { readRecord } from "../../../../scripts/testbed/cluster/record.ts";
+import { layoutOf } from "../../../../scripts/target/layout.ts";
+import { findBasePort } from "../../../../scripts/target/ports.ts";
+import { readRecord } from "../../../../scripts/target/record.ts";
 import { program } from "../../../support/commandLine.ts";
 import { temporaryFolder } from "../../../support/folders.ts";
 

@@ -2,11 +2,11 @@
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { expect, onTestFinished, test } from "vitest";
-import { openEtcd } from "../../../../scripts/commands/store/etcd.ts";
-import { writeSaved } from "../../../../scripts/commands/store/file.ts";
 import { main } from "../../../../scripts/commands/store/main.ts";
-import { restoreKeys } from "../../../../scripts/commands/store/restore.ts";
-import { readKeys } from "../../../../scripts/commands/store/save.ts";
+import { openEtcd } from "../../../../scripts/operations/store/etcd.ts";
+import { writeSaved } from "../../../../scripts/operations/store/file.ts";
+import { restoreKeys } from "../../../../scripts/operations/store/restore.ts";
+import { readKeys } from "../../../../scripts/operations/store/save.ts";
 import { host, start } from "../../../node/http/wire.ts";
 import { temporaryFolder } from "../../../support/folders.ts";
 import { loneStore } from "../../../support/loneStore.ts";

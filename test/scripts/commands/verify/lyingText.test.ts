@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
 import { readRoot } from "../../../../node/src/tee/quote/chainOfTrust.ts";
 import { intelRoot } from "../../../../node/src/tee/quote/intelRoot.ts";
-import { examine } from "../../../../scripts/commands/verify/examine.ts";
-import { gather } from "../../../../scripts/commands/verify/gather.ts";
-import { tableOf } from "../../../../scripts/commands/verify/report.ts";
+import { examine } from "../../../../scripts/operations/verify/examine.ts";
+import { gather } from "../../../../scripts/operations/verify/gather.ts";
+import { tableOf } from "../../../../scripts/operations/verify/report.ts";
 import { patienceMs } from "../../../support/patience.ts";
 import { serveHttp } from "../../../support/servers.ts";
 import { onChain, records, statusBy } from "./samples.ts";

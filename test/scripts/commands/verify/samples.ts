@@ -6,8 +6,8 @@ import {
   memberId,
 } from "../../../../node/src/consensus/state/ids.ts";
 import type { MemberRecord } from "../../../../node/src/runtime/ports.ts";
-import type { ClusterOnChain } from "../../../../scripts/commands/verify/contract.ts";
-import type { MembersAnswer, StatusAnswer } from "../../../../scripts/commands/verify/node.ts";
+import type { ClusterOnChain } from "../../../../scripts/operations/verify/contract.ts";
+import type { MembersAnswer, StatusAnswer } from "../../../../scripts/operations/verify/node.ts";
 import {
   addressIn,
   genesis,

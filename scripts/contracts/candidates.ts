@@ -1,0 +1,64 @@
+/** The identity of future members, from their own guest agents. The derivation is the one that the node uses. */
+import type { Log } from "../../node/src/runtime/ports.ts";
+import { type Enclave, openEnclave } from "../../node/src/tee/own/enclave.ts";
+import { reasonOf } from "../lib/failure.ts";
+
+export type AgentAddress = {
+  /** The token's name, for people. */
+  readonly name: string;
+  /** A socket's path, or an http URL. */
+  readonly endpoint: string;
+};
+
+export type Candidate = {
+  readonly name: string;
+  readonly wallet: string;
+  readonly kmsRoot: string;
+  /** Lower-case hex without 0x, 20 and 32 bytes. */
+  readonly appId: string;
+  readonly composeHash: string;
+};
+
+const silent: Log = {
+  debug: () => undefined,
+  info: () => undefined,
+  warn: () => undefined,
+  error: () => undefined,
+  child: () => silent,
+};
+
+/** @throws EnclaveError, or a TimeoutError when an agent does not answer within `timeoutMs` */
+export function readCandidates(
+  agents: readonly AgentAddress[],
+  timeoutMs: number,
+): Promise<readonly Candidate[]> {
+  return Promise.all(agents.map((agent) => readCandidate(agent, timeoutMs)));
+}
+
+async function readCandidate(
+  { name, endpoint }: AgentAddress,
+  timeoutMs: number,
+): Promise<Candidate> {
+  const enclave = await enclaveAt({ endpoint, timeoutMs }).catch((error) => {
+    throw new Error(`${name}: ${reasonOf(error)}`, { cause: error });
+  });
+  const { wallet, kmsRoot, appId, composeHash } = enclave;
+  return { name, wallet: wallet.address, kmsRoot, appId, composeHash };
+}
+
+/** @param candidate.walletSecret as the node has it @throws Error that says what did not answer, or what was wrong */
+export async function enclaveAt(candidate: {
+  readonly endpoint: string;
+  readonly timeoutMs: number;
+  readonly walletSecret?: string | null;
+}): Promise<Enclave> {
+  const signal = AbortSignal.timeout(candidate.timeoutMs);
+  let waitedFor = "its answer";
+  const onWaiting = (reason: string) => {
+    waitedFor = reason;
+  };
+  return openEnclave({ ...candidate, log: silent, signal, onWaiting }).catch((error) => {
+    if (!signal.aborted) throw error;
+    throw new Error(`no identity in ${candidate.timeoutMs} ms: ${waitedFor}`, { cause: error });
+  });
+}

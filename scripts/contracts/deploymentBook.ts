@@ -1,0 +1,34 @@
+/** The contract by which an account, such as a DAO's timelock, says what a cluster should run. */
+import * as AbiConstructor from "ox/AbiConstructor";
+import * as Hex from "ox/Hex";
+import { deploymentBookAbi } from "../../node/src/chain/abi/deploymentBook.abi.ts";
+import type { Endpoint } from "../../node/src/chain/endpoints/rpc.ts";
+import { type Build, buildFoundAt, currentBuild } from "./builds/build.ts";
+import { type Creation, creationOf } from "./factory.ts";
+
+/** anvil's first account, which sets up a development chain. */
+export const developer = "0xf39fd6e51aad88f6f4ce6ab8827279cfffb92266";
+
+/** The book that a new development chain gets today. */
+export function developmentBookOf(membership: string): Creation {
+  return deploymentBookOf(membership, developer);
+}
+
+/** The book that this development chain has had from the start. */
+export async function findDevelopmentBook(rpc: Endpoint, membership: string): Promise<Creation> {
+  const createdBy = (build: Build) => deploymentBookOf(membership, developer, build);
+  return createdBy(await buildFoundAt(rpc, createdBy));
+}
+
+/** There is one for each cluster and first owner, whoever creates it. */
+export function deploymentBookOf(
+  membership: string,
+  owner: string,
+  { bytecode: { deploymentBook } }: Build = currentBuild,
+): Creation {
+  const bytecode = AbiConstructor.encode(AbiConstructor.fromAbi(deploymentBookAbi), {
+    bytecode: deploymentBook,
+    args: [owner as Hex.Hex],
+  });
+  return creationOf(bytecode, Hex.padLeft(membership.toLowerCase() as Hex.Hex, 32));
+}

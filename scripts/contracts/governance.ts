@@ -1,0 +1,120 @@
+/**
+ * A cluster's token, and the contracts by which its holders govern. All addresses follow from the membership contract's
+ * and from the account that gets the tokens.
+ */
+import * as AbiConstructor from "ox/AbiConstructor";
+import * as AbiFunction from "ox/AbiFunction";
+import * as ContractAddress from "ox/ContractAddress";
+import * as Hex from "ox/Hex";
+import * as Value from "ox/Value";
+import { clusterTokenAbi } from "../../node/src/chain/abi/governance.abi.ts";
+import { answerAs, type Endpoint, hexText } from "../../node/src/chain/endpoints/rpc.ts";
+import { type Build, buildFoundAt, currentBuild, type Pace } from "./builds/build.ts";
+import { developer } from "./deploymentBook.ts";
+import { type Creation, creationOf } from "./factory.ts";
+import { clusterGovernanceAbi } from "./governance.bytecode.ts";
+import { versionOf } from "./version.ts";
+
+type Address = `0x${string}`;
+export type GovernanceContract = Creation & { readonly kind: "token" | "governance" };
+
+/** The pace of a governance that is created today. */
+export const { pace } = currentBuild.votes;
+
+/** In the order in which to create them. @param founder gets all tokens, and is the first guardian */
+export function governanceOf(
+  membership: string,
+  founder: string,
+  { votingDelay, votingPeriod, delay }: Pace = pace,
+  { bytecode, parameters, votes }: Build = currentBuild,
+): readonly [GovernanceContract, GovernanceContract] {
+  const salt = Hex.padLeft(membership.toLowerCase() as Hex.Hex, 32);
+  const guardian = founder.toLowerCase() as Address;
+  const token = AbiConstructor.encode(AbiConstructor.fromAbi(clusterTokenAbi), {
+    bytecode: bytecode.clusterToken,
+    args: ["dstack cluster", "CLUSTER", guardian, Value.fromEther(String(votes.supply))],
+  });
+  const created = creationOf(token, salt);
+  const terms = {
+    votingDelay,
+    votingPeriod,
+    proposalThreshold: Value.fromEther(String(votes.proposalThreshold)),
+    quorumPercent: BigInt(votes.quorumPercent),
+    guardian,
+  };
+  const limits = Object.entries(parameters).map(([name, { value, least, most }]) => ({
+    name,
+    its: { value: BigInt(value), least: BigInt(least), most: BigInt(most) },
+  }));
+  const governance = AbiConstructor.encode(AbiConstructor.fromAbi(clusterGovernanceAbi), {
+    bytecode: bytecode.clusterGovernance,
+    args: [created.address, BigInt(delay), terms, limits],
+  });
+  return [
+    { kind: "token", ...created },
+    { kind: "governance", ...creationOf(governance, salt) },
+  ];
+}
+
+/** The governance in which this founder's tokens vote. If it does not exist yet, the one to create. */
+export async function findGovernance(
+  rpc: Endpoint,
+  membership: string,
+  founder: string,
+): Promise<readonly [GovernanceContract, GovernanceContract]> {
+  const createdBy = (build: Build) => governanceOf(membership, founder, build.votes.pace, build);
+  return createdBy(await buildFoundAt(rpc, (build) => createdBy(build)[1]));
+}
+
+/** The contracts that this development chain has had from the start. */
+export async function findDevelopmentContracts(rpc: Endpoint, membership: string) {
+  return developmentContractsOf(
+    membership,
+    await buildFoundAt(rpc, (build) => developmentContractsOf(membership, build)[1]),
+  );
+}
+
+export async function findDevelopmentGovernance(
+  rpc: Endpoint,
+  membership: string,
+): Promise<Address> {
+  const [, { address }] = await findDevelopmentContracts(rpc, membership);
+  return address;
+}
+
+/** The governance that a new development chain gets today. */
+export function developmentGovernanceOf(membership: string): GovernanceContract {
+  return developmentContractsOf(membership, currentBuild)[1];
+}
+
+function developmentContractsOf(membership: string, build: Build) {
+  return governanceOf(membership, developer, build.votes.developmentPace, build);
+}
+
+/** The governance contract creates it first, so its nonce is 1. */
+export function timelockOf(governance: Address): Address {
+  return ContractAddress.fromCreate({ from: governance, nonce: 1n }).toLowerCase() as Address;
+}
+
+const getters = {
+  clustertoken: AbiFunction.fromAbi(clusterGovernanceAbi, "TOKEN"),
+  staking: AbiFunction.fromAbi(clusterGovernanceAbi, "STAKING"),
+  governor: AbiFunction.fromAbi(clusterGovernanceAbi, "GOVERNOR"),
+  clusterparams: AbiFunction.fromAbi(clusterGovernanceAbi, "PARAMS"),
+  timelock: AbiFunction.fromAbi(clusterGovernanceAbi, "TIMELOCK"),
+};
+export type GovernanceParts = Readonly<Record<keyof typeof getters, Address>>;
+
+/** @throws Error if there is no `ClusterGovernance`, or one of a later release */
+export async function governanceParts(rpc: Endpoint, governance: string): Promise<GovernanceParts> {
+  // It creates its parts, so they have its version.
+  await versionOf(rpc, governance, "ClusterGovernance");
+  const parts = Object.entries(getters).map(async ([name, getter]) => {
+    const call = { to: governance, data: AbiFunction.encodeData(getter) };
+    const answer = answerAs(hexText, await rpc.call("eth_call", [call, "latest"]), name);
+    if (answer === "0x") throw new Error(`there is no ClusterGovernance at ${governance}`);
+    const part = AbiFunction.decodeResult(getter, answer as Hex.Hex);
+    return [name, part.toLowerCase()] as const;
+  });
+  return Object.fromEntries(await Promise.all(parts)) as GovernanceParts;
+}

@@ -1,0 +1,40 @@
+/**
+ * Stands in for dstack's KMS contract on a development chain. It is written from its interface, has
+ * the root key of the simulator's KMS, and is open to everyone.
+ */
+import { bytesToHex } from "@noble/hashes/utils";
+import * as AbiConstructor from "ox/AbiConstructor";
+import * as AbiFunction from "ox/AbiFunction";
+import * as ContractAddress from "ox/ContractAddress";
+import type { Endpoint } from "../../node/src/chain/endpoints/rpc.ts";
+import { developmentKms } from "../../simulator/src/keys/kms.ts";
+import { compressedPublicKey } from "../../simulator/src/keys/secp256k1.ts";
+import { developmentKmsAbi, developmentKmsBytecode } from "./developmentKms.ts";
+import { openOutbox } from "./outbox.ts";
+
+/** The simulator's seed. */
+const seed = "dstack-cluster";
+const minedWithinMs = 10_000;
+const listingGas = 100_000n;
+
+/** @returns the contract's address, in lower case */
+export async function deployDevelopmentKms(
+  rpc: Endpoint,
+  osImages: readonly `0x${string}`[],
+): Promise<`0x${string}`> {
+  const outbox = await openOutbox(rpc);
+  const rootKey = `0x${bytesToHex(compressedPublicKey(developmentKms(seed).rootKey))}` as const;
+  const data = AbiConstructor.encode(AbiConstructor.fromAbi(developmentKmsAbi), {
+    bytecode: developmentKmsBytecode,
+    args: [rootKey],
+  });
+  const nonce = BigInt(await outbox.send("deploy the KMS contract", { data }));
+  const address = ContractAddress.fromCreate({ from: outbox.from, nonce });
+  const allow = AbiFunction.fromAbi(developmentKmsAbi, "addOsImageHash");
+  for (const image of osImages) {
+    const call = { to: address, data: AbiFunction.encodeData(allow, [image]), gas: listingGas };
+    await outbox.send(`allow the OS image ${image}`, call);
+  }
+  await outbox.settled(minedWithinMs);
+  return address.toLowerCase() as `0x${string}`;
+}

@@ -1,0 +1,112 @@
+/** Sends transactions from a development chain's unlocked account, and awaits them together. */
+import { setTimeout as delay } from "node:timers/promises";
+import * as Hex from "ox/Hex";
+import { z } from "zod";
+import {
+  answerAs,
+  type Endpoint,
+  hexNumber,
+  RpcRefusal,
+} from "../../node/src/chain/endpoints/rpc.ts";
+import { revertText } from "../../node/src/chain/errors.ts";
+
+export type Call = {
+  readonly to?: string;
+  readonly data?: string;
+  readonly value?: bigint;
+  /**
+   * If absent, the chain estimates it, and a call that the contract would refuse is not sent. It is
+   * needed if the contract may not be mined yet.
+   */
+  readonly gas?: bigint;
+};
+
+export type Outbox = {
+  readonly from: `0x${string}`;
+  /**
+   * @param purpose the purpose of the call, for error messages
+   * @returns the transaction's nonce
+   * @throws Error saying what cannot be done, and why
+   */
+  send(purpose: string, call: Call): Promise<number>;
+  /** @throws Error naming the first call that failed or was not mined within `timeoutMs` */
+  settled(timeoutMs: number): Promise<void>;
+};
+
+type Sent = { readonly purpose: string; readonly hash: string };
+
+const accountsSchema = z.array(z.templateLiteral(["0x", z.string()]));
+const hashSchema = z.string();
+const receiptSchema = z.object({ status: hexNumber }).nullable();
+const pollMs = 20;
+
+/**
+ * @param account one that the chain signs for; the first of them by default
+ * @throws Error if the chain has none
+ */
+export async function openOutbox(rpc: Endpoint, account?: string): Promise<Outbox> {
+  const accounts = account === undefined ? await rpc.call("eth_accounts", []) : [account];
+  const [from] = answerAs(accountsSchema, accounts, "eth_accounts");
+  if (from === undefined) {
+    throw new Error("the chain has no unlocked account; expected a development chain like anvil");
+  }
+  let nonce = Number(await hexAnswer(rpc, "eth_getTransactionCount", [from, "pending"]));
+  const sent: Sent[] = [];
+  return {
+    from,
+    async send(purpose, call) {
+      const refuse = (error: Error): never => {
+        throw new Error(`cannot ${purpose}: ${refusalOf(error)}`, { cause: error });
+      };
+      const fields = { from, ...hexFields(call) };
+      if (call.to !== undefined && call.gas === undefined) {
+        await rpc.call("eth_call", [fields, "latest"]).catch(refuse);
+      }
+      const taken = nonce++;
+      const transaction = { ...fields, nonce: Hex.fromNumber(taken) };
+      const answer = await rpc.call("eth_sendTransaction", [transaction]).catch(refuse);
+      sent.push({ purpose, hash: answerAs(hashSchema, answer, "eth_sendTransaction") });
+      return taken;
+    },
+    async settled(timeoutMs) {
+      const until = performance.now() + timeoutMs;
+      for (const each of sent) await requireSuccess(rpc, each, until);
+    },
+  };
+}
+
+/** Calls any method that returns a quantity. */
+export async function hexAnswer(
+  rpc: Endpoint,
+  method: string,
+  params: readonly unknown[],
+): Promise<bigint> {
+  return BigInt(answerAs(hexNumber, await rpc.call(method, params), method));
+}
+
+function refusalOf(error: Error): string {
+  const reverted = error instanceof RpcRefusal && error.revertData !== null;
+  return reverted ? `the contract refused: ${revertText(error.revertData ?? "0x")}` : error.message;
+}
+
+function hexFields({ to, data, value, gas }: Call): Record<string, string> {
+  return {
+    ...(to === undefined ? {} : { to }),
+    ...(data === undefined ? {} : { data }),
+    ...(value === undefined ? {} : { value: Hex.fromNumber(value) }),
+    ...(gas === undefined ? {} : { gas: Hex.fromNumber(gas) }),
+  };
+}
+
+async function requireSuccess(rpc: Endpoint, { purpose, hash }: Sent, until: number) {
+  for (;;) {
+    const answer = await rpc.call("eth_getTransactionReceipt", [hash]);
+    const receipt = answerAs(receiptSchema, answer, "eth_getTransactionReceipt");
+    if (receipt !== null && BigInt(receipt.status) === 1n) return;
+    if (receipt !== null) throw new Error(`cannot ${purpose}: transaction ${hash} was reverted`);
+    if (performance.now() > until) {
+      throw new Error(`cannot ${purpose}: transaction ${hash} is not mined in time`);
+    }
+    await delay(pollMs);
+  }
+}

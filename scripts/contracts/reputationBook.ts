@@ -1,0 +1,36 @@
+/** The contract that tells others how a cluster's workers did. */
+import * as AbiConstructor from "ox/AbiConstructor";
+import * as Hex from "ox/Hex";
+import { reputationBookAbi } from "../../node/src/chain/abi/reputationBook.abi.ts";
+import type { Endpoint } from "../../node/src/chain/endpoints/rpc.ts";
+import { type Build, buildFoundAt } from "./builds/build.ts";
+import { type Creation, creationOf } from "./factory.ts";
+
+export type ReputationBookTerms = {
+  readonly chainId: number;
+  /** The account that may name another writer. */
+  readonly owner: string;
+  /** The wallet of the cluster's service, which writes the reputations. */
+  readonly writer: string;
+};
+
+/** The book with these terms, whichever build created it. If there is none yet, the one to create. */
+export async function findReputationBook(
+  rpc: Endpoint,
+  terms: ReputationBookTerms,
+): Promise<Creation> {
+  const createdBy = (build: Build) => reputationBookOf(terms, build);
+  return createdBy(await buildFoundAt(rpc, createdBy));
+}
+
+/** Each chain needs its own: nodes store their progress by the contract's address. */
+export function reputationBookOf(
+  { chainId, owner, writer }: ReputationBookTerms,
+  build: Build,
+): Creation {
+  const bytecode = AbiConstructor.encode(AbiConstructor.fromAbi(reputationBookAbi), {
+    bytecode: build.bytecode.reputationBook,
+    args: [owner as Hex.Hex, writer as Hex.Hex],
+  });
+  return creationOf(bytecode, Hex.fromNumber(chainId, { size: 32 }));
+}

@@ -1,0 +1,60 @@
+/**
+ * An operator's calls for its tokens. It holds them and lends each to one node's wallet, so that it can ask for a
+ * node's removal when that node can no longer ask itself.
+ */
+import * as AbiFunction from "ox/AbiFunction";
+import { membershipAbi } from "../../node/src/chain/abi/membership.abi.ts";
+import type { Outbox } from "./outbox.ts";
+
+/** For calls to a contract that may not be mined yet: no chain can estimate their gas. */
+export const callGas = 400_000n;
+const noWallet = `0x${"00".repeat(20)}` as const;
+
+const functions = {
+  mintNodeAccess: AbiFunction.fromAbi(membershipAbi, "mintNodeAccess"),
+  assign: AbiFunction.fromAbi(membershipAbi, "assign"),
+  retire: AbiFunction.fromAbi(membershipAbi, "retire"),
+};
+
+export type Loan = {
+  /** The operator's name for the node. */
+  readonly name: string;
+  readonly wallet: string;
+  readonly tokenId: bigint;
+};
+
+/** The call that the contract's owner makes. */
+export function mintingFor(holder: string, name: string): `0x${string}` {
+  return AbiFunction.encodeData(functions.mintNodeAccess, [holder as `0x${string}`, name]);
+}
+
+/** Mints a token for the operator. It can be lent before it is mined: nonces keep the order, and so the ids. */
+export async function mint(outbox: Outbox, contract: string, name: string): Promise<void> {
+  const data = mintingFor(outbox.from, name);
+  await outbox.send(`mint ${name}'s token`, { to: contract, gas: callGas, data });
+}
+
+export async function lend(outbox: Outbox, contract: string, loan: Loan): Promise<void> {
+  const { name, wallet, tokenId } = loan;
+  await outbox.send(`assign token ${tokenId} to ${name}'s wallet`, {
+    to: contract,
+    gas: callGas,
+    data: AbiFunction.encodeData(functions.assign, [tokenId, wallet as `0x${string}`]),
+  });
+}
+
+/** Asks for the removal of the node that is registered with the token. */
+export async function retire(outbox: Outbox, contract: string, tokenId: bigint): Promise<void> {
+  const data = AbiFunction.encodeData(functions.retire, [tokenId]);
+  await outbox.send(`retire token ${tokenId}`, { to: contract, data });
+}
+
+/** The call that the token's holder makes, once no node is registered with it. */
+export function takingBack(tokenId: bigint): `0x${string}` {
+  return AbiFunction.encodeData(functions.assign, [tokenId, noWallet]);
+}
+
+/** Takes back a lent token: a node that has left cannot register with it again. */
+export async function takeBack(outbox: Outbox, contract: string, tokenId: bigint): Promise<void> {
+  await outbox.send(`take back token ${tokenId}`, { to: contract, data: takingBack(tokenId) });
+}

@@ -1,0 +1,232 @@
+/** etcd as a subject: three members of Debian's `etcd-server`, with their defaults. */
+import { execFileSync } from "node:child_process";
+import { accessSync, constants } from "node:fs";
+import { delimiter, join } from "node:path";
+import { z } from "zod";
+import { makeFolder } from "../../../node/src/folder.ts";
+import { reasonOf, StartError } from "../../lib/failure.ts";
+import { createSupervisor, type Service, type Supervisor } from "../../lib/supervisor.ts";
+import { complain } from "../../lib/terminal.ts";
+import { becomes } from "../../lib/wait.ts";
+import { findBasePort, host } from "../../target/ports.ts";
+import { call, clientsSide } from "./gateway.ts";
+import { openPeerNetwork, type PeerNetwork } from "./recovery/network.ts";
+import type { GrowingSubject, Member } from "./subject.ts";
+
+const memberCount = 3;
+const positions = Array.from({ length: memberCount }, (_, position) => position);
+const names = positions.map(memberName);
+const peerOffset = 100;
+const readyTimeoutMs = 30_000;
+const stopGraceMs = 4_000;
+const askTimeoutMs = 1_000;
+const statusSchema = z.object({
+  header: z.object({ member_id: z.string() }),
+  leader: z.string().optional(),
+});
+
+/** @throws StartError that says how to install it */
+export function findEtcd(path: string | undefined): string {
+  const program = etcdOnPath(path);
+  if (program !== null) return program;
+  throw new StartError(
+    "--vs-etcd needs the program etcd; on Debian: apt-get install --no-install-recommends etcd-server",
+  );
+}
+
+/** @returns null if no directory of `path` has the program */
+export function etcdOnPath(path: string | undefined): string | null {
+  for (const directory of (path ?? "").split(delimiter)) {
+    const candidate = join(directory, "etcd");
+    try {
+      accessSync(candidate, constants.X_OK);
+      return candidate;
+    } catch {
+      // Not in this directory: the next one may have it.
+    }
+  }
+  return null;
+}
+
+/** @throws StartError if the program does not print a version as etcd does */
+export function readEtcdVersion(program: string): string {
+  const output = execFileSync(program, ["--version"], { encoding: "utf8" });
+  const version = /^etcd Version: (\d+\.\d+\S*)/m.exec(output)?.[1];
+  if (version !== undefined) return version;
+  throw new StartError(`\`${program} --version\` printed no version of etcd; check the PATH`);
+}
+
+/** Names the version that is compared with, and warns if it is older than the baseline. */
+export function describeEtcdVersion(version: string): string {
+  const [major = 0, minor = 0] = version.split(".").map(Number);
+  const line = `compared with etcd ${version}`;
+  if (major > 3 || (major === 3 && minor >= 5)) return line;
+  return `${line}\nwarning: this etcd is older than 3.5, which is the baseline; put a newer one first on the PATH`;
+}
+
+export type EtcdOptions = {
+  /** Puts a proxy between the members. */
+  readonly inPath: boolean;
+  readonly tls?: boolean;
+  /** Further options of each member, without their dashes. */
+  readonly flags?: Readonly<Record<string, string>>;
+};
+
+export async function startEtcd(
+  program: string,
+  dataDir: string,
+  { inPath, tls = false, flags = {} }: EtcdOptions,
+): Promise<GrowingSubject> {
+  const basePort = await findBasePort(memberCount);
+  const supervisor = createSupervisor({
+    changed: () => undefined,
+    report: complain,
+  });
+  const listensAt = (position: number) => basePort + peerOffset + position;
+  const { processes } = supervisor;
+  const network = inPath ? await openPeerNetwork({ names, listensAt, processes }) : null;
+  const peerUrlAt = (position: number) =>
+    `http://${host}:${network?.ports[position] ?? listensAt(position)}`;
+  const urlAt = (position: number) => `${tls ? "https" : "http"}://${host}:${basePort + position}`;
+  const peerUrls = positions.map(peerUrlAt);
+  const urls = positions.map(urlAt);
+  const serviceAt = (position: number) =>
+    etcdService({ program, dataDir, basePort, position, client: urlAt(position), peerUrls, flags });
+  const services = positions.map(serviceAt);
+  const parts = { supervisor, services, urls, network };
+  await makeFolder(dataDir);
+  const members = services.map((service) => memberOf(supervisor, service));
+  async function addMember(): Promise<void> {
+    const position = members.length;
+    await announceMember(urlAt(0), peerUrlAt(position));
+    peerUrls.push(peerUrlAt(position));
+    const service = serviceAt(position);
+    services.push(service);
+    urls.push(urlAt(position));
+    members.push(memberOf(supervisor, service));
+    await supervisor.start(service);
+  }
+  const clients = { ...clientsSide(urls), leader: () => findLeader(urls) };
+  const subject = { name: "etcd", members, addMember, ...clients, ...processSide(parts) };
+  try {
+    await Promise.all(services.map((service) => supervisor.start(service)));
+    await Promise.all(positions.map(subject.ready));
+  } catch (error) {
+    await subject.stop();
+    throw new StartError(`${reasonOf(error)}; see ${dataDir}/*.log`, { cause: error });
+  }
+  supervisor.announceEndings();
+  return subject;
+}
+
+type Parts = {
+  readonly supervisor: Supervisor;
+  readonly services: readonly Service[];
+  /** The members' URLs for clients. */
+  readonly urls: readonly string[];
+  readonly network: PeerNetwork | null;
+};
+
+function memberName(position: number): string {
+  return `etcd${position + 1}`;
+}
+
+function memberOf(supervisor: Supervisor, { name }: Service): Member {
+  return {
+    name,
+    pid: () => supervisor.processes().find((each) => each.name === name)?.pid ?? null,
+  };
+}
+
+/** etcd refuses a new member as "unhealthy cluster" until all members have been connected for five seconds. */
+async function announceMember(url: string, peerUrl: string): Promise<void> {
+  const isAdded = () =>
+    call(url, "cluster/member/add", { peerURLs: [peerUrl] }).then(
+      () => true,
+      (error: unknown) => {
+        if (reasonOf(error).includes("unhealthy cluster")) return false;
+        throw error;
+      },
+    );
+  if (await becomes(isAdded, readyTimeoutMs)) return;
+  throw new Error(`etcd still refuses a new member after ${readyTimeoutMs} ms: unhealthy cluster`);
+}
+
+function processSide({ supervisor, services, urls, network }: Parts) {
+  const nameAt = (position: number) => services[position]?.name ?? "";
+  return {
+    network,
+    async signal(position: number, signal: NodeJS.Signals) {
+      supervisor.signal(nameAt(position), signal);
+      if (signal === "SIGKILL") await supervisor.ended(nameAt(position));
+    },
+    async restart(position: number) {
+      const service = services[position];
+      if (service !== undefined) await supervisor.start(service);
+    },
+    async ready(position: number) {
+      if (await becomes(() => serves(urls[position] ?? ""), readyTimeoutMs)) return;
+      throw new Error(`${nameAt(position)} does not serve after ${readyTimeoutMs} ms`);
+    },
+    async stop() {
+      supervisor.close();
+      await supervisor.stop(
+        services.map(({ name }) => name),
+        stopGraceMs,
+      );
+      await network?.close();
+    },
+  };
+}
+
+function etcdService(member: {
+  readonly program: string;
+  readonly dataDir: string;
+  readonly basePort: number;
+  readonly position: number;
+  /** This member's URL for clients. */
+  readonly client: string;
+  /** The URLs that members advertise to each other. */
+  readonly peerUrls: readonly string[];
+  readonly flags: Readonly<Record<string, string>>;
+}): Service {
+  const { program, dataDir, basePort, position, client, peerUrls, flags } = member;
+  const name = memberName(position);
+  const options = {
+    name,
+    "data-dir": join(dataDir, name),
+    "listen-client-urls": client,
+    "advertise-client-urls": client,
+    "listen-peer-urls": `http://${host}:${basePort + peerOffset + position}`,
+    "initial-advertise-peer-urls": peerUrls[position],
+    "initial-cluster": peerUrls.map((url, index) => `${memberName(index)}=${url}`).join(","),
+    "initial-cluster-state": position < memberCount ? "new" : "existing",
+    "auto-tls": client.startsWith("https:"),
+    "log-level": "error",
+    logger: "zap",
+    ...flags,
+  };
+  const args = Object.entries(options).map(([option, value]) => `--${option}=${value}`);
+  const logFile = join(dataDir, `${name}.log`);
+  return { name, command: { program, args, env: {}, logFile }, restartCode: null };
+}
+
+/** Whether the member answers a linearizable read. */
+function serves(url: string): Promise<boolean> {
+  return call(url, "kv/range", { key: Buffer.from("any").toString("base64") }, askTimeoutMs).then(
+    () => true,
+    () => false,
+  );
+}
+
+async function findLeader(urls: readonly string[]): Promise<number> {
+  const statuses = await Promise.all(urls.map(statusOf));
+  const leader = statuses.find((status) => status !== null)?.leader;
+  return statuses.findIndex((status) => status?.header.member_id === leader);
+}
+
+function statusOf(url: string): Promise<z.infer<typeof statusSchema> | null> {
+  return call(url, "maintenance/status", {}, askTimeoutMs)
+    .then((answer) => statusSchema.parse(answer))
+    .catch(() => null);
+}

@@ -1,0 +1,118 @@
+/** dstack-cluster as a subject: the cluster of `npm start`, which polls its chain as rarely as one elsewhere. */
+import { z } from "zod";
+import { get } from "../../lib/get.ts";
+import { complain } from "../../lib/terminal.ts";
+import { becomes } from "../../lib/wait.ts";
+import type { AdaptNode } from "../../local/context.ts";
+import type { Cluster, ClusterNode } from "../../local/handle.ts";
+import { startCluster } from "../../local/launch.ts";
+import { nodeName } from "../../local/node.ts";
+import { layoutOf } from "../../target/layout.ts";
+import { findBasePort, firstNumbers, host, nodePortsOf } from "../../target/ports.ts";
+import { readRecord } from "../../target/record.ts";
+import { clientsSide } from "./gateway.ts";
+import { openPeerNetwork, type PeerNetwork } from "./recovery/network.ts";
+import type { GrowingSubject } from "./subject.ts";
+
+const nodeCount = 3;
+/** A node's default. Local clusters poll their own chain twice a second, which costs an idle node. */
+const nodeEnvironment = { CHAIN_POLL_MS: "60000" };
+const readyTimeoutMs = 60_000;
+const askTimeoutMs = 10_000;
+const statusSchema = z.object({ leader: z.object({ endpoint: z.string() }).nullable() });
+
+export type OursOptions = {
+  /** Puts a proxy between the nodes. */
+  readonly inPath: boolean;
+  readonly tls: boolean;
+  /** Changes how each node is started. */
+  readonly adaptNode?: AdaptNode;
+  /** Gets the progress of the start, and of a new member. */
+  readonly report?: (line: string) => void;
+};
+
+export async function startOurs(
+  dataDir: string,
+  { inPath, tls, adaptNode = (_, command) => command, report = complain }: OursOptions,
+): Promise<GrowingSubject> {
+  const basePort = await findBasePort(nodeCount);
+  const network = inPath ? await openNetwork(dataDir, basePort) : null;
+  const options = {
+    dataDir,
+    basePort,
+    nodeCount,
+    tls,
+    nodeEnvironment,
+    report,
+    adaptNode: network === null ? adaptNode : advertising(network, adaptNode),
+  };
+  const cluster = await startCluster(options).catch(async (error: unknown) => {
+    await network?.close();
+    throw error;
+  });
+  const members = [...cluster.nodes];
+  const urls = members.map(({ url }) => url);
+  async function addMember(): Promise<void> {
+    const node = await startJoining(cluster);
+    members.push(node);
+    urls.push(node.url);
+  }
+  const clients = {
+    ...clientsSide(urls),
+    leader: () => findLeader(cluster),
+  };
+  return {
+    name: "dstack-cluster",
+    members,
+    addMember,
+    ...clients,
+    ...processSide(cluster, network),
+  };
+}
+
+/** Resolves once the new node's process runs. The leader admits it later. */
+async function startJoining(cluster: Cluster): Promise<ClusterNode> {
+  const position = cluster.nodes.length;
+  const isRunning = () => (cluster.nodes[position]?.pid() ?? null) !== null;
+  await Promise.race([cluster.join(), becomes(isRunning, readyTimeoutMs)]);
+  const node = cluster.nodes[position];
+  if (node !== undefined && isRunning()) return node;
+  throw new Error(`the new node has not started after ${readyTimeoutMs} ms`);
+}
+
+function openNetwork(dataDir: string, basePort: number): Promise<PeerNetwork> {
+  return openPeerNetwork({
+    names: firstNumbers(nodeCount).map(nodeName),
+    listensAt: (position) => nodePortsOf(basePort, position + 1).peer,
+    // Taken from the record: nobody can ask the cluster before it has started.
+    processes: () => readRecord(layoutOf(dataDir).record)?.processes ?? [],
+  });
+}
+
+function advertising({ ports }: PeerNetwork, adaptNode: AdaptNode): AdaptNode {
+  return (number, command) =>
+    adaptNode(number, {
+      ...command,
+      env: { ...command.env, PEER_ENDPOINT: `${host}:${ports[number - 1]}` },
+    });
+}
+
+async function findLeader({ nodes }: Cluster): Promise<number> {
+  const live = nodes.find((node) => node.pid() !== null);
+  const { text } = await get(`${live?.url}/status`, askTimeoutMs);
+  const { leader } = statusSchema.parse(JSON.parse(text));
+  return nodes.findIndex(({ url }) => url === leader?.endpoint);
+}
+
+function processSide(cluster: Cluster, network: PeerNetwork | null) {
+  return {
+    network,
+    signal: cluster.kill,
+    restart: cluster.restart,
+    ready: (position: number) => cluster.waitUntilServing(readyTimeoutMs, [position]),
+    async stop() {
+      await cluster.stop();
+      await network?.close();
+    },
+  };
+}

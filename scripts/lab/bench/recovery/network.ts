@@ -1,0 +1,69 @@
+/**
+ * Puts a proxy in every path between a subject's members, so that a partition is the same act for
+ * all subjects.
+ *
+ * Linux only: its /proc says which member dials.
+ */
+
+import { StartError } from "../../../lib/failure.ts";
+import { openLink } from "../../../local/network/link.ts";
+import { ownerOf, ownersAreKnown } from "../../../local/network/owner.ts";
+import { startPeerProxy } from "../../../local/network/peerProxy.ts";
+import { host } from "../../../target/ports.ts";
+
+export type PeerNetwork = {
+  /** The port that each member advertises to the others, by position. */
+  readonly ports: readonly number[];
+  /**
+   * Stops everything between that member and the others, without telling them. Bytes wait where a
+   * real network would send them again.
+   */
+  cutOff(position: number): void;
+  /** Opens all links. The waiting bytes pass, in order. */
+  mend(): void;
+  close(): Promise<void>;
+};
+
+export type PeerNetworkOptions = {
+  /** The members' names, by position. */
+  readonly names: readonly string[];
+  /** Where a member listens behind the proxy. */
+  readonly listensAt: (position: number) => number;
+  /** The processes that run now, members and others. */
+  readonly processes: () => readonly { readonly name: string; readonly pid: number }[];
+};
+
+/** @throws StartError if the system cannot tell which member dials */
+export async function openPeerNetwork(options: PeerNetworkOptions): Promise<PeerNetwork> {
+  const { names, listensAt, processes } = options;
+  if (!ownersAreKnown) throw new StartError("--recovery needs Linux: its /proc says who dials");
+  const proxy = await startPeerProxy({
+    host,
+    count: names.length,
+    listensAt,
+    dialler(ports) {
+      const members = processes().filter(({ name }) => names.includes(name));
+      const owner = ownerOf(
+        ports,
+        members.map(({ pid }) => pid),
+      );
+      const name = members.find(({ pid }) => pid === owner)?.name;
+      return name === undefined ? null : names.indexOf(name);
+    },
+  });
+
+  function setLinks(isCut: (from: number, to: number) => boolean): void {
+    for (const from of names.keys()) {
+      for (const to of names.keys()) {
+        if (from !== to) proxy.link(from, to).set({ ...openLink, cut: isCut(from, to) });
+      }
+    }
+  }
+
+  return {
+    ports: proxy.ports,
+    cutOff: (position) => setLinks((from, to) => from === position || to === position),
+    mend: () => setLinks(() => false),
+    close: proxy.close,
+  };
+}

@@ -1,0 +1,77 @@
+/** Starts fresh clusters for one part of `bench --scale`, and removes them afterwards. */
+import { copyFileSync, globSync, rmSync } from "node:fs";
+import { basename, join } from "node:path";
+import { makeFolder } from "../../../../node/src/folder.ts";
+import { reasonOf } from "../../../lib/failure.ts";
+import { complain } from "../../../lib/terminal.ts";
+import type { AdaptNode } from "../../../local/context.ts";
+import { startEtcd } from "../etcd.ts";
+import { rejectOnAbort } from "../interruption.ts";
+import { startOurs } from "../ours.ts";
+import type { GrowingSubject } from "../subject.ts";
+import type { Side } from "./report.ts";
+
+export type Cluster = GrowingSubject & { readonly side: Side };
+
+export type ClustersOptions = {
+  readonly withOurs: boolean;
+  /** The program etcd; null: no cluster of etcd is started. */
+  readonly etcd: string | null;
+  readonly adaptNode: AdaptNode;
+  readonly dataDir: string;
+  /** Gets the members' logs after a failure. */
+  readonly logDir: string;
+  readonly signal: AbortSignal;
+};
+
+/**
+ * By default etcd 3.5 refuses more than 2 GiB. It would also keep the last 100,000 entries of its log in memory and
+ * replay them at a restart, and here those hold the whole store.
+ */
+const etcdFlags = { "quota-backend-bytes": String(8 * 1_024 ** 3), "snapshot-count": "10000" };
+
+/** @throws Error that names the members that have ended, and where their logs are kept */
+export async function withClusters(
+  options: ClustersOptions,
+  work: (clusters: readonly Cluster[]) => Promise<void>,
+): Promise<void> {
+  const { withOurs, etcd, adaptNode, dataDir, logDir, signal } = options;
+  signal.throwIfAborted();
+  const clusters: Cluster[] = [];
+  try {
+    if (withOurs) {
+      const settings = { inPath: false, tls: false, adaptNode, report: reportEndings };
+      clusters.push({ ...(await startOurs(join(dataDir, "ours"), settings)), side: "ours" });
+    }
+    if (etcd !== null) {
+      const settings = { inPath: false, flags: etcdFlags };
+      clusters.push({ ...(await startEtcd(etcd, join(dataDir, "etcd"), settings)), side: "etcd" });
+    }
+    await Promise.race([work(clusters), rejectOnAbort(signal)]);
+  } catch (error) {
+    signal.throwIfAborted();
+    const ended = clusters
+      .flatMap(({ members }) => members)
+      .filter((member) => member.pid() === null);
+    const endings = ended.map(({ name }) => `${name} has ended`);
+    await copyLogs(dataDir, logDir);
+    throw new Error([reasonOf(error), ...endings, `the logs are in ${logDir}`].join("; "), {
+      cause: error,
+    });
+  } finally {
+    await Promise.all(clusters.map((cluster) => cluster.stop()));
+    rmSync(dataDir, { recursive: true, force: true });
+  }
+}
+
+/** The steps of each start would bury the results. Only lines about a process that ended name its log. */
+function reportEndings(line: string): void {
+  if (line.includes(".log")) complain(line);
+}
+
+async function copyLogs(dataDir: string, logDir: string): Promise<void> {
+  await makeFolder(logDir);
+  for (const file of globSync(["ours/logs/*.log", "etcd/*.log"], { cwd: dataDir })) {
+    copyFileSync(join(dataDir, file), join(logDir, basename(file)));
+  }
+}

@@ -1,0 +1,101 @@
+/**
+ * Limits the memory of each node as a container does: by a cgroup of its own, of version 1 or 2. The node enters its
+ * cgroup before Node.js starts, because V8's heap and the store's quota follow the limit.
+ */
+import { execFileSync } from "node:child_process";
+import { existsSync, mkdirSync, readFileSync, rmdirSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { reasonOf } from "../../../lib/failure.ts";
+import { complain } from "../../../lib/terminal.ts";
+import { becomes } from "../../../lib/wait.ts";
+import type { AdaptNode } from "../../../local/context.ts";
+
+export type MemoryLimit = {
+  /** Why the limit is not enforced; null if it is. */
+  readonly refusal: string | null;
+  readonly adaptNode: AdaptNode;
+  /** Removes the cgroups. Call it once the nodes have ended. */
+  remove(): Promise<void>;
+};
+
+/** The cgroup below which the nodes' cgroups are made. */
+export type ParentCgroup = { readonly version: 1 | 2; readonly directory: string };
+
+const enterCgroup = 'echo $$ >"$0/cgroup.procs" && exec "$@"';
+const removeTimeoutMs = 5_000;
+
+/** Prepares cgroups for the nodes with the numbers 1 to `nodeCount`, if the machine allows it. */
+export function createMemoryLimit(limitBytes: number, nodeCount: number): MemoryLimit {
+  const made: string[] = [];
+  const remove = async () => {
+    for (const directory of made.splice(0)) await removeCgroup(directory);
+  };
+  try {
+    const parent = findParentCgroup(readFileSync("/proc/self/cgroup", "utf8"), "/sys/fs/cgroup");
+    for (let number = 1; number <= nodeCount; number++) {
+      const directory = join(parent.directory, `dstack-cluster-bench-${process.pid}-${number}`);
+      mkdirSync(directory);
+      made.push(directory);
+      setLimit(directory, parent.version, limitBytes);
+      // The right to make a cgroup is not yet the right to move a process into it.
+      execFileSync("/bin/sh", ["-c", enterCgroup, directory, "/bin/sh", "-c", ":"], {
+        stdio: "pipe",
+      });
+    }
+  } catch (error) {
+    return { refusal: reasonOf(error), adaptNode: (_, command) => command, remove };
+  }
+  const adaptNode: AdaptNode = (number, command) => ({
+    ...command,
+    program: "/bin/sh",
+    args: ["-c", enterCgroup, made[number - 1] ?? "", command.program, ...command.args],
+  });
+  return { refusal: null, adaptNode, remove };
+}
+
+/**
+ * With version 1 this is the process's own cgroup. With version 2 a cgroup that has processes cannot limit its
+ * children, so it is the nearest one that passes the memory controller on.
+ *
+ * @param ownCgroups the content of /proc/self/cgroup
+ * @param root where cgroups are mounted
+ */
+export function findParentCgroup(ownCgroups: string, root: string): ParentCgroup {
+  const first = /^\d+:(?:[^:]*,)?memory(?:,[^:]*)?:(\/.*)$/m.exec(ownCgroups)?.[1];
+  if (first !== undefined) return { version: 1, directory: join(root, "memory", first) };
+  for (let path = /^0::(\/.*)$/m.exec(ownCgroups)?.[1] ?? "/"; ; path = dirname(path)) {
+    const directory = join(root, path);
+    const control = join(directory, "cgroup.subtree_control");
+    if (existsSync(control) && /\bmemory\b/.test(readFileSync(control, "utf8"))) {
+      return { version: 2, directory };
+    }
+    if (path === "/") throw new Error("no cgroup offers the memory controller");
+  }
+}
+
+/** Swap is ruled out as well, where the kernel accounts for it. */
+function setLimit(directory: string, version: 1 | 2, limitBytes: number): void {
+  const [memory, swap, swapBytes] =
+    version === 1
+      ? ["memory.limit_in_bytes", "memory.memsw.limit_in_bytes", limitBytes]
+      : ["memory.max", "memory.swap.max", 0];
+  // "r+" creates no file, so a directory that is not a cgroup is refused.
+  writeFileSync(join(directory, memory), String(limitBytes), { flag: "r+" });
+  if (existsSync(join(directory, swap))) writeFileSync(join(directory, swap), String(swapBytes));
+}
+
+/** A node's child processes end a moment after the node, and keep its cgroup busy until then. */
+async function removeCgroup(directory: string): Promise<void> {
+  let reason = "";
+  const isRemoved = () => {
+    try {
+      rmdirSync(directory);
+      return true;
+    } catch (error) {
+      reason = reasonOf(error);
+      return false;
+    }
+  };
+  if (await becomes(isRemoved, removeTimeoutMs)) return;
+  complain(`the cgroup ${directory} is left behind (${reason}); remove it with rmdir`);
+}

@@ -1,0 +1,140 @@
+/** The job market: creators, who may say nothing once a job is done, and workers, who vanish and come back too late. */
+import { createHash } from "node:crypto";
+import { setTimeout as delay } from "node:timers/promises";
+import { CallError, createClient, type ServiceClient } from "../../../../node/client/index.ts";
+import type { jobs } from "../../../../node/src/services/jobs/index.ts";
+import type { Job } from "../../../../node/src/services/jobs/schema.ts";
+import { becomes } from "../../../lib/wait.ts";
+import { type Market, openMarket } from "../../../operations/worker/market.ts";
+import { type Holding, type JobHistory, overdueIn } from "../judge/jobHistory.ts";
+import { readJobBooks } from "./jobBooks.ts";
+import type { StoreClientOptions } from "./storeClients.ts";
+
+export type JobClients = {
+  /** Resolves once the clients have ended and the cluster has done everything that was due. */
+  settled(): Promise<JobHistory>;
+};
+
+type Client = StoreClientOptions & {
+  readonly market: Market;
+  readonly call: ServiceClient<typeof jobs>["call"];
+  readonly seen: { readonly [Name in keyof Omit<JobHistory, "books">]: JobHistory[Name][number][] };
+};
+
+type Ended = JobHistory["endings"][number];
+
+const [creatorCount, workerCount] = [3, 4];
+/** How much slower than other clients these are: each operation takes a signature, which is checked. */
+const slower = 10;
+/** The cluster looks for due jobs at least once a minute. */
+const settleMs = 75_000;
+const capabilities = { cpu: 64, memoryMb: 65_536, docker: false, wasm: true };
+const described = {
+  kind: "wasm",
+  module: `bafkrei${"a".repeat(52)}`,
+  requirements: { cpu: 1, memoryMb: 1 },
+};
+
+export function startJobClients(options: StoreClientOptions): JobClients {
+  const { nodes, random } = options;
+  const reported: Client["seen"] = { created: [], claims: [], submissions: [], endings: [] };
+  const members = nodes.map(({ url }) => url);
+  const roles = [...Array(creatorCount).fill(create), ...Array(workerCount).fill(work)];
+  const clients = roles.map(async (role: (client: Client) => Promise<void>, nth) => {
+    const privateKey = `0x${createHash("sha256").update(`chaos ${nth}`).digest("hex")}`;
+    const market = await openMarket({ members, signer: privateKey, contract: null });
+    const { call } = createClient({ members }).service<typeof jobs>();
+    await role({ ...options, random: random.fork(nth), market, call, seen: reported });
+  });
+  return {
+    async settled() {
+      await Promise.all(clients);
+      let books = await readJobBooks(nodes);
+      await becomes(async () => {
+        if (!("unseen" in books) && overdueIn(books).length === 0) return true;
+        books = await readJobBooks(nodes);
+        return false;
+      }, settleMs);
+      return { ...reported, books };
+    },
+  };
+}
+
+/** Repeats the step. A refusal means that it came too late; without an answer, its effect is unknown. */
+async function goOn({ random, pauseMs, signal }: Client, step: () => Promise<void>): Promise<void> {
+  while (!signal.aborted) {
+    await step().catch((error: unknown) => {
+      if (!(error instanceof CallError)) throw error;
+    });
+    const ms = pauseMs * slower * 2 * random.float();
+    await delay(ms, undefined, { signal }).catch(() => undefined);
+  }
+}
+
+async function create(client: Client): Promise<void> {
+  const { random, market, call, seen } = client;
+  const own: string[] = [];
+  const ends = ({ id, status }: Ended) => void seen.endings.push({ id, status });
+  await goOn(client, async () => {
+    if (random.chance(0.5)) {
+      const deadline = Math.floor(Date.now() / 1_000) + random.integer(5, 60);
+      const reviewSeconds = random.integer(1, 5);
+      const body = { ...described, deadline, reviewSeconds };
+      const { id } = await market.speak<Job>("POST /api/v1/jobs", body);
+      own.push(id);
+      seen.created.push({ id, creator: market.address });
+    } else if (random.chance(0.1) && own.length > 0) {
+      ends(await market.speak<Job>("POST /api/v1/jobs/:id/cancel", {}, { id: random.pick(own) }));
+    } else {
+      const query = { creator: market.address, status: "submitted" } as const;
+      const [job] = await call("GET /api/v1/jobs", { query });
+      // The creator never speaks of some jobs again.
+      if (job === undefined || job.number % 4 === 0) return;
+      const [body, params] = [{ quality: random.integer(0, 100) }, { id: job.id }];
+      if (random.chance(0.8)) {
+        ends(await market.speak<Job>("POST /api/v1/jobs/:id/confirm", body, params));
+        return;
+      }
+      await market.speak("POST /api/v1/jobs/:id/dispute", body, params);
+      const outcome = random.chance(0.5)
+        ? ({ outcome: "confirmed" } as const)
+        : ({ outcome: "refunded", reason: "it is rubbish" } as const);
+      ends(await call("POST /api/v1/jobs/:id/arbitrate", { params, body: outcome }));
+    }
+  });
+}
+
+async function work(client: Client): Promise<void> {
+  const { random, market, call, seen, nowNs } = client;
+  /** Claims that the worker has abandoned. */
+  const left: Holding[] = [];
+  const speak = <Answer>(act: string, id: string, body: object = {}) =>
+    market.speak<Answer>(`POST /api/v1/jobs/:id/${act}`, body, { id });
+
+  async function submit({ job, fence }: Holding): Promise<void> {
+    const invoked = nowNs();
+    await speak("complete", job, { fence, result: [], exitCode: 0 });
+    seen.submissions.push({ job, fence, invoked, returned: nowNs() });
+  }
+
+  await market.speak("POST /api/v1/workers/register", { capabilities }).catch(() => undefined);
+  await goOn(client, async () => {
+    if (random.chance(0.2)) await market.speak("POST /api/v1/workers/register", { capabilities });
+    if (random.chance(0.3) && left.length > 0) return submit(random.pick(left));
+    const query = { worker: market.address, limit: 5 };
+    const available = await call("GET /api/v1/jobs/available", { query });
+    if (available.length === 0) return;
+    const { id } = random.pick(available);
+    const invoked = nowNs();
+    const { fence } = await speak<{ readonly fence: number }>("claim", id);
+    const held = { job: id, fence, invoked, returned: nowNs() };
+    seen.claims.push(held);
+    if (random.chance(0.8)) await speak("heartbeat", id, { fence, state: "running" });
+    const drawn = random.float();
+    if (drawn < 0.7) return submit(held);
+    // Nobody may hand in a result after failing, giving the job back, or being silent for too long.
+    left.push(held);
+    if (drawn < 0.8) await speak("fail", id, { fence, error: "out of luck" });
+    else if (drawn < 0.9) await speak("release", id, { fence });
+  });
+}

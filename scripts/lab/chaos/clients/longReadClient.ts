@@ -1,0 +1,132 @@
+/**
+ * A client that reads many keys at an old revision, and compacts the store past that revision meanwhile.
+ *
+ * It writes a fixed set of keys, which nobody deletes. In each round it overwrites some of them, so that their old
+ * versions are forgotten by the compaction. A read of many ranges in one transaction takes a node many turns.
+ */
+import { setTimeout as delay } from "node:timers/promises";
+import { create } from "../../../../node/src/stateMachine/etcd/message.ts";
+import * as schema from "../../../../node/src/stateMachine/etcd/schema.ts";
+import { bytesOf, startingWith } from "../../../../node/src/store/bytes.ts";
+import type { Random } from "../../../lib/random.ts";
+import { becomes } from "../../../lib/wait.ts";
+import type { SubjectNode } from "../../subject.ts";
+import type { LongRead } from "../judge/longReads.ts";
+import { ask } from "./etcd.ts";
+
+export type LongReadClient = {
+  /** Reads and compacts, round after round, until `signal` is aborted. It then still tries to finish one round. */
+  run(random: Random, signal: AbortSignal): Promise<void>;
+  readonly reads: readonly LongRead[];
+};
+
+export type LongReadOptions = {
+  readonly nodes: readonly SubjectNode[];
+  /** The last revision that all watches have seen. They need the later ones, so those must not be compacted. */
+  readonly watchedRevision: () => number;
+};
+
+const prefix = "chaos/long/";
+/** The most that one transaction may have. */
+const operationsMax = 128;
+const blockCount = 16;
+const keyCount = blockCount * operationsMax;
+/** On a slow machine, the first tries may end in writes that time out. */
+const triesMin = 4;
+const retryMs = 20;
+const watchedWithinMs = 10_000;
+
+const txn = { path: "kv/txn", request: schema.txnRequest, response: schema.txnResponse };
+const range = { path: "kv/range", request: schema.rangeRequest, response: schema.rangeResponse };
+const compact = {
+  path: "kv/compaction",
+  request: schema.compactionRequest,
+  response: schema.compactionResponse,
+};
+
+type Running = LongReadOptions & {
+  readonly reads: LongRead[];
+  readonly random: Random;
+};
+
+export function createLongReadClient(options: LongReadOptions): LongReadClient {
+  const reads: LongRead[] = [];
+  const unwritten = new Set(Array.from({ length: blockCount }, (_, block) => block));
+  return {
+    reads,
+    async run(random, signal) {
+      const running = { ...options, reads, random };
+      const readsBefore = reads.length;
+      const owesRound = (tries: number) => reads.length === readsBefore && tries < triesMin;
+      for (let tries = 0; !signal.aborted || owesRound(tries); tries += 1) {
+        const writes = [...unwritten].map(async (block) => {
+          if ((await putBlock(running, block)) !== null) unwritten.delete(block);
+        });
+        await Promise.all(writes);
+        if (unwritten.size === 0) await runRound(running);
+      }
+    },
+  };
+}
+
+async function runRound(running: Running): Promise<void> {
+  const { nodes, random, watchedRevision } = running;
+  const block = random.integer(0, blockCount - 1);
+  const old = await putBlock(running, block);
+  const overwritten = await putBlock(running, block);
+  if (old === null || overwritten === null) return;
+  // The changes of the compacted revision itself are kept for watches, so go one further.
+  const revision = overwritten + 1;
+  if (!(await becomes(() => watchedRevision() >= revision, watchedWithinMs))) return;
+
+  let isCompacted = false;
+  const readers = nodes.flatMap((node) =>
+    [countKeys, listKeys].map(async (read) => {
+      while (!isCompacted) {
+        const found = await read(node.url, old);
+        running.reads.push({ node: node.name, revision: old, keyCount, ...found });
+        if ("error" in found) return;
+      }
+    }),
+  );
+  await delay(random.integer(0, 50));
+  await ask(random.pick(nodes).url, compact, { revision });
+  isCompacted = true;
+  await Promise.all(readers);
+}
+
+/** @returns the revision of the write; null if it was not acknowledged */
+async function putBlock({ nodes, random }: Running, block: number): Promise<number | null> {
+  const success = Array.from({ length: operationsMax }, (_, position) => {
+    const key = bytesOf(`${prefix}${block}/${position}`);
+    return create(schema.requestOp, { request_put: create(schema.putRequest, { key }) });
+  });
+  const reply = await ask(random.pick(nodes).url, txn, { success });
+  if (reply.outcome === "ok") return reply.answer.header?.revision ?? null;
+  await delay(retryMs);
+  return null;
+}
+
+type Found = { readonly counts: readonly number[] } | { readonly error: string };
+
+function allKeysAt(revision: number): Partial<schema.RangeRequest> {
+  const { from, to } = startingWith(bytesOf(prefix));
+  return { key: from, range_end: to ?? bytesOf("\0"), revision };
+}
+
+async function countKeys(url: string, revision: number): Promise<Found> {
+  const request_range = create(schema.rangeRequest, { ...allKeysAt(revision), count_only: true });
+  const success = Array.from({ length: operationsMax }, () =>
+    create(schema.requestOp, { request_range }),
+  );
+  const reply = await ask(url, txn, { success });
+  if (reply.outcome !== "ok") return { error: reply.error };
+  return { counts: reply.answer.responses.map((each) => each.response_range?.count ?? 0) };
+}
+
+async function listKeys(url: string, revision: number): Promise<Found> {
+  const reply = await ask(url, range, allKeysAt(revision));
+  if (reply.outcome !== "ok") return { error: reply.error };
+  const { count, kvs } = reply.answer;
+  return { counts: [count, kvs.filter(({ mod_revision }) => mod_revision <= revision).length] };
+}

@@ -1,0 +1,155 @@
+/** Faults of disks. */
+import { setTimeout as delay } from "node:timers/promises";
+import { whileStill } from "../../breakable.ts";
+import { flipBit } from "../../diskFaults/flipBit.ts";
+import { always, atFollowers, type Fault, never, numbersOf } from "./fault.ts";
+
+const oldDisk: Fault = {
+  name: "old-disk",
+  about: "kill -9 of a node, and a restart on a copy of its disk from before",
+  needs: [],
+  nodesMin: 3,
+  targets: ["leader", "follower"],
+  holdMs: [1_000, 3_000],
+  writesGoOn: atFollowers,
+  async strike({ subject: { cluster }, target, holdMs }) {
+    const { nodes, disks } = cluster;
+    await whileStill(cluster, target, () => disks.save(target));
+    await delay(holdMs / 2);
+    await nodes.kill(target);
+    return {
+      affected: [target],
+      async heal() {
+        await disks.restore(target);
+        await nodes.start(target);
+      },
+    };
+  },
+};
+
+const emptyDisk: Fault = {
+  name: "empty-disk",
+  about: "kill -9 of a node, and a restart with nothing on its disk",
+  needs: [],
+  nodesMin: 3,
+  targets: ["leader", "follower"],
+  holdMs: [300, 2_000],
+  writesGoOn: atFollowers,
+  async strike({ subject, target }) {
+    const { nodes, disks } = subject.cluster;
+    await nodes.kill(target);
+    return {
+      affected: [target],
+      async heal() {
+        await disks.wipe(target);
+        await nodes.start(target);
+      },
+    };
+  },
+};
+
+const flippedBit: Fault = {
+  name: "flipped-bit",
+  about: "kill -9 of a node, and a restart with one flipped bit in its log, snapshot or values",
+  needs: [],
+  nodesMin: 3,
+  targets: ["leader", "follower"],
+  holdMs: [300, 2_000],
+  writesGoOn: atFollowers,
+  async strike({ subject, target, random }) {
+    const { nodes } = subject.cluster;
+    await nodes.kill(target);
+    const heal = () => nodes.start(target);
+    try {
+      const detail = await flipBit(subject.diskFolder(target), random);
+      return { affected: [target], detail, heal };
+    } catch (error) {
+      await heal();
+      throw error;
+    }
+  },
+};
+
+const slowDisk: Fault = {
+  name: "slow-disk",
+  about: "each write to a node's disk takes 0.2 to 2 s",
+  needs: [],
+  nodesMin: 3,
+  targets: ["leader", "follower"],
+  holdMs: [3_000, 8_000],
+  writesGoOn: always,
+  async strike({ subject, target, random }) {
+    const delayMs = random.integer(200, 2_000);
+    const heal = await subject.impairDisk(target, { delayMs, isFull: false });
+    return { affected: [target], detail: `${delayMs} ms a write`, heal };
+  },
+};
+
+const fullDisk: Fault = {
+  name: "full-disk",
+  about: "each write to a node's disk fails for lack of space",
+  needs: [],
+  nodesMin: 3,
+  targets: ["leader", "follower"],
+  // A leader hands over after five seconds.
+  holdMs: [3_000, 9_000],
+  writesGoOn: always,
+  async strike({ subject, target }) {
+    const heal = await subject.impairDisk(target, { delayMs: 0, isFull: true });
+    return { affected: [target], heal };
+  },
+};
+
+const fullFileSystem: Fault = {
+  name: "full-filesystem",
+  about: "a node's file system is filled up, so that no file can grow (needs root)",
+  needs: ["mount"],
+  nodesMin: 3,
+  targets: ["leader", "follower"],
+  holdMs: [2_000, 4_000],
+  writesGoOn: atFollowers,
+  async strike({ subject, target }) {
+    return { affected: [target], heal: await subject.fillDisk(target) };
+  },
+};
+
+/**
+ * Protocol, section 1: fewer than a quorum may be rolled back into a cold start. Here the last
+ * anchor bounds what is lost: if the disks are older, the cluster waits for an operator rather than
+ * go on.
+ */
+const allOldDisks: Fault = {
+  name: "all-old-disks",
+  about: "kill -9 of all nodes, and a restart of all on copies of their disks from before",
+  needs: [],
+  nodesMin: 1,
+  targets: ["all"],
+  holdMs: [1_000, 3_000],
+  beyond: true,
+  writesGoOn: never,
+  async strike({ subject, holdMs }) {
+    const { cluster } = subject;
+    const { nodes, disks } = cluster;
+    const all = numbersOf(subject);
+    await Promise.all(all.map((number) => whileStill(cluster, number, () => disks.save(number))));
+    await delay(holdMs / 2);
+    await Promise.all(all.map(nodes.kill));
+    return {
+      affected: all,
+      async heal() {
+        await Promise.all(all.map(disks.restore));
+        await Promise.all(all.map(nodes.start));
+      },
+    };
+  },
+};
+
+export const diskFaults: readonly Fault[] = [
+  oldDisk,
+  emptyDisk,
+  flippedBit,
+  slowDisk,
+  fullDisk,
+  fullFileSystem,
+  allOldDisks,
+];

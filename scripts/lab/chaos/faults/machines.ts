@@ -1,0 +1,190 @@
+/** Faults of machines: processes end, freeze or get a clone, and clocks jump. */
+import { setTimeout as delay } from "node:timers/promises";
+import { whileStill } from "../../breakable.ts";
+import {
+  always,
+  atFollowers,
+  type Fault,
+  never,
+  numbersOf,
+  others,
+  pull,
+  type Stage,
+} from "./fault.ts";
+
+const hourMs = 3_600_000;
+
+const kill: Fault = {
+  name: "kill",
+  about: "kill -9 of a node, and a restart on the same disk",
+  needs: [],
+  nodesMin: 1,
+  targets: ["leader", "follower"],
+  holdMs: [300, 2_500],
+  writesGoOn: atFollowers,
+  async strike({ subject, target }) {
+    const { nodes } = subject.cluster;
+    await nodes.kill(target);
+    return { affected: [target], heal: () => nodes.start(target) };
+  },
+};
+
+const pause: Fault = {
+  name: "pause",
+  about: "SIGSTOP of a node, then SIGCONT",
+  needs: [],
+  nodesMin: 1,
+  targets: ["leader", "follower"],
+  holdMs: [300, 2_000],
+  writesGoOn: atFollowers,
+  async strike({ subject, target }) {
+    const { nodes } = subject.cluster;
+    await nodes.pause(target);
+    return { affected: [target], heal: () => nodes.resume(target) };
+  },
+};
+
+const pauseAtQuorum: Fault = {
+  name: "pause-at-quorum",
+  about: "SIGSTOP of the leader when a quorum's acks of a write have reached it, unread",
+  needs: ["shaping"],
+  nodesMin: 3,
+  targets: ["leader"],
+  holdMs: [1_500, 3_000],
+  writesGoOn: never,
+  async strike(stage) {
+    const { subject, target } = stage;
+    const detail = await stopAtAcks(stage);
+    return { affected: [target], detail, heal: () => subject.cluster.nodes.resume(target) };
+  },
+};
+
+const ackTimeoutMs = 2_000;
+
+/**
+ * Best effort: the traffic is encrypted, so what followers next send to the leader is taken for the
+ * acks of the write just sent.
+ */
+async function stopAtAcks({ subject, target, write }: Stage): Promise<string> {
+  const acksWanted = Math.floor(subject.nodes.length / 2);
+  const acked = new Set<number>();
+  const { promise: stopped, resolve, reject } = Promise.withResolvers<string>();
+  const ends = others(subject, target).map((follower) =>
+    subject.onDelivery(follower, target, () => {
+      acked.add(follower);
+      if (acked.size < acksWanted) return;
+      // The leader is paused before it gets the bytes, and finds them when it goes on.
+      subject.cluster.nodes
+        .pause(target)
+        .then(() => resolve("stopped as the acks arrived"), reject);
+    }),
+  );
+  write(target);
+  const late = delay(ackTimeoutMs, "no acks were seen: stopped all the same");
+  const detail = await Promise.race([stopped, late]);
+  for (const end of ends) end();
+  await subject.cluster.nodes.pause(target);
+  return detail;
+}
+
+const killAll: Fault = {
+  name: "kill-all",
+  about: "kill -9 of all nodes at once, and a restart of all",
+  needs: [],
+  nodesMin: 1,
+  targets: ["all"],
+  holdMs: [200, 2_000],
+  writesGoOn: never,
+  async strike({ subject }) {
+    const { nodes } = subject.cluster;
+    const all = numbersOf(subject);
+    await Promise.all(all.map(nodes.kill));
+    return { affected: all, heal: async () => void (await Promise.all(all.map(nodes.start))) };
+  },
+};
+
+const clone: Fault = {
+  name: "clone",
+  about: "a second process of a member beside it: same key, a copy of its disk",
+  needs: [],
+  nodesMin: 3,
+  targets: ["leader", "follower"],
+  holdMs: [1_500, 3_500],
+  writesGoOn: never,
+  async strike({ subject: { cluster }, target, holdMs }) {
+    const { clones, nodes } = cluster;
+    await whileStill(cluster, target, () => clones.prepare(target));
+    await clones.start(target);
+    // The hold begins once the clone runs, however long its start takes.
+    await delay(holdMs);
+    return {
+      affected: [target],
+      async heal() {
+        await clones.endAll();
+        // Clone and original may have replaced one another until neither was started again.
+        await nodes.start(target);
+      },
+    };
+  },
+};
+
+function clockJump(name: string, byMs: number, about: string): Fault {
+  return {
+    name,
+    about,
+    needs: [],
+    nodesMin: 1,
+    targets: ["leader", "follower"],
+    holdMs: [1_500, 3_500],
+    writesGoOn: always,
+    strike: ({ subject, target }) =>
+      pull(subject, { kind: "clock", numbers: [target], offMs: byMs }, []),
+  };
+}
+
+const handOverEveryMs = 1_000;
+
+const handOver: Fault = {
+  name: "hand-over",
+  about: "the leadership is handed over every second",
+  needs: [],
+  nodesMin: 2,
+  targets: ["all"],
+  holdMs: [3_000, 6_000],
+  writesGoOn: never,
+  async strike(stage) {
+    const end = new AbortController();
+    const running = keepHandingOver(stage, end.signal);
+    return {
+      affected: [],
+      async heal() {
+        end.abort();
+        await running;
+      },
+    };
+  },
+};
+
+async function keepHandingOver(
+  { subject, random, leaderNow }: Stage,
+  signal: AbortSignal,
+): Promise<void> {
+  while (!signal.aborted) {
+    const leader = leaderNow();
+    const successor = random.pick(others(subject, leader));
+    // This is refused if another node leads by now: there is another try in the next second.
+    await subject.cluster.handOver(leader, successor).catch(() => undefined);
+    await delay(handOverEveryMs, undefined, { signal }).catch(() => undefined);
+  }
+}
+
+export const machineFaults: readonly Fault[] = [
+  kill,
+  pause,
+  pauseAtQuorum,
+  killAll,
+  clone,
+  clockJump("clock-ahead", hourMs, "a node's wall clock jumps an hour ahead, and back"),
+  clockJump("clock-behind", -hourMs, "a node's wall clock jumps an hour back, and ahead again"),
+  handOver,
+];

@@ -1,0 +1,47 @@
+/** All the evidence that a run is judged by. */
+import type { Election, Ending, Unseen } from "../../subject.ts";
+import type { StoreEvidence } from "../clients/storeClients.ts";
+import type { Operation } from "../history.ts";
+import type { Strike } from "../nemesis.ts";
+import type { LogConflict, LogEntry, UnreadLog } from "../observe/logs.ts";
+import type { ProcessorSpan } from "../observe/processor.ts";
+import type { DeploymentHistory } from "./deploymentHistory.ts";
+import type { FlagChange } from "./flagHistory.ts";
+import type { JobHistory } from "./jobHistory.ts";
+import type { LongRead } from "./longReads.ts";
+
+export type Evidence = {
+  readonly operations: readonly Operation[];
+  readonly store: StoreEvidence;
+  readonly longReads: readonly LongRead[];
+  readonly flags: readonly FlagChange[];
+  readonly jobs: JobHistory;
+  /** null: members ran no containers. */
+  readonly deployment: DeploymentHistory | null;
+  readonly strikes: readonly Strike[];
+  readonly entries: readonly LogEntry[];
+  readonly conflicts: readonly LogConflict[];
+  /** Logs that could not be read to their end once the clients were silent. */
+  readonly unread: readonly UnreadLog[];
+  readonly elections: readonly Election[];
+  readonly endings: readonly Ending[];
+  readonly mandates: readonly number[] | Unseen;
+  readonly finals: readonly Final[];
+  /** Why the cluster was not well at the end, or after a fault. */
+  readonly stuck: string | null;
+  readonly processor: readonly ProcessorSpan[];
+};
+
+/** A node at the end of the run, with the clients silent. */
+export type Final = { readonly node: string } & (FinalState | Unseen);
+
+export type FinalState = {
+  readonly appliedIndex: number;
+  readonly value: number;
+  /** The newest checkpoint that a quorum signed, as this node shows it. */
+  readonly checkpoint: {
+    readonly index: number;
+    readonly logRoot: string;
+    readonly stateHash: string;
+  } | null;
+};

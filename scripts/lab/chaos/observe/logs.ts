@@ -1,0 +1,110 @@
+/**
+ * Reads the log of every node while it grows, since nodes keep only its last part. Finds indexes
+ * for which nodes show different entries, or one node shows another entry than before.
+ */
+import { z } from "zod";
+import { counterKey } from "../../../../node/src/stateMachine/counter.ts";
+import type { SubjectNode, Unseen } from "../../subject.ts";
+import { call } from "../clients/call.ts";
+
+export type LogEntry = {
+  readonly index: number;
+  readonly term: number;
+  readonly kind: string;
+  readonly hash: string;
+  /** The value to which it sets the counter; null: it leaves the counter as it is. */
+  readonly count: number | null;
+};
+
+export type LogConflict = {
+  readonly index: number;
+  readonly nodes: readonly [number, number];
+  readonly what: string;
+};
+
+/** A node, by its position, whose log was not read to its end. */
+export type UnreadLog = { readonly node: number } & Unseen;
+
+export type Logs = {
+  /** By index, ascending. Gaps are entries that no node could show in time. */
+  entries(): readonly LogEntry[];
+  readonly conflicts: readonly LogConflict[];
+  /** Reads the log of each node to its end. @returns the nodes where that failed */
+  readAll(again: boolean): Promise<readonly UnreadLog[]>;
+  /** The last entry that each node was seen to hold as committed. */
+  heads(): ReadonlyMap<number, number>;
+};
+
+const pageLength = 1_000;
+const timeoutMs = 2_000;
+const pageSchema = z.object({
+  entries: z.array(
+    z.object({
+      index: z.number(),
+      term: z.number(),
+      kind: z.string(),
+      hash: z.string(),
+      content: z.unknown(),
+    }),
+  ),
+  firstIndex: z.number(),
+  lastIndex: z.number(),
+});
+const contentSchema = z.object({
+  writes: z.array(z.object({ put: z.string().optional(), value: z.string().optional() })),
+});
+type Page = z.infer<typeof pageSchema>;
+
+export function createLogs(nodes: readonly SubjectNode[]): Logs {
+  const known = new Map<number, { readonly entry: LogEntry; readonly from: number }>();
+  const conflicts: LogConflict[] = [];
+  const heads = new Map<number, number>();
+
+  function note(node: number, entry: LogEntry): void {
+    const before = known.get(entry.index);
+    if (before === undefined) {
+      known.set(entry.index, { entry, from: node });
+      return;
+    }
+    if (before.entry.hash === entry.hash) return;
+    const what = `hash ${before.entry.hash} and ${entry.hash}`;
+    conflicts.push({ index: entry.index, nodes: [before.from, node], what });
+  }
+
+  async function readOne(node: number, url: string, from: number): Promise<readonly UnreadLog[]> {
+    for (let next = from; ; ) {
+      const page = await pageOf(url, next);
+      if ("unseen" in page) return [{ node, ...page }];
+      for (const each of page.entries) note(node, entryOf(each));
+      const last = page.entries.at(-1)?.index ?? 0;
+      heads.set(node, Math.max(last, heads.get(node) ?? 0));
+      next = last + 1;
+      if (last === 0 || last >= page.lastIndex) return [];
+    }
+  }
+
+  return {
+    entries: () => [...known.values()].map(({ entry }) => entry).sort((a, b) => a.index - b.index),
+    conflicts,
+    heads: () => heads,
+    async readAll(again) {
+      const from = (node: number) => (again ? 1 : (heads.get(node) ?? 0) + 1);
+      const unread = nodes.map(({ url }, node) => readOne(node, url, from(node)));
+      return (await Promise.all(unread)).flat();
+    },
+  };
+}
+
+async function pageOf(url: string, from: number): Promise<Page | Unseen> {
+  const path = `/log?from=${from}&limit=${pageLength}`;
+  const options = { method: "GET", headers: {}, body: null, timeoutMs } as const;
+  const reply = await call({ url: `${url}${path}`, ...options });
+  if (reply.outcome !== "ok") return { unseen: reply.error };
+  return pageSchema.safeParse(reply.body).data ?? { unseen: "its answer is no part of a log" };
+}
+
+function entryOf({ index, term, kind, hash, content }: Page["entries"][number]): LogEntry {
+  const writes = contentSchema.safeParse(content).data?.writes ?? [];
+  const value = writes.find(({ put }) => put === counterKey)?.value;
+  return { index, term, kind, hash, count: value === undefined ? null : Number(value) };
+}

@@ -1,0 +1,299 @@
+/** One run: clients, observers and nemesis on a subject. Then their findings are collected. */
+import { setTimeout as delay } from "node:timers/promises";
+import { z } from "zod";
+import { randomOf } from "../../lib/random.ts";
+import { becomes } from "../../lib/wait.ts";
+import { type Subject, type SubjectNode, unseen } from "../subject.ts";
+import { call } from "./clients/call.ts";
+import { incrementOnce, runClient } from "./clients/client.ts";
+import { type DeploymentClient, startDeploymentClient } from "./clients/deploymentClient.ts";
+import { runFlagClients } from "./clients/flagClients.ts";
+import { startJobClients } from "./clients/jobClients.ts";
+import { createLongReadClient, type LongReadClient } from "./clients/longReadClient.ts";
+import { startStoreClients } from "./clients/storeClients.ts";
+import { createRecorder, type Recorder } from "./history.ts";
+import type { Evidence, Final, FinalState } from "./judge/evidence.ts";
+import { type NemesisOutcome, runNemesis } from "./nemesis.ts";
+import { createLogs, type LogEntry, type Logs, type UnreadLog } from "./observe/logs.ts";
+import { watchProcessor } from "./observe/processor.ts";
+import { type Sample, type Watch, watchNodes } from "./observe/watch.ts";
+import { type Wellness, watchWellness } from "./observe/wellness.ts";
+import type { Planned } from "./schedule/schedule.ts";
+
+export type RunOptions = {
+  readonly subject: Subject;
+  readonly schedule: readonly Planned[];
+  readonly seed: number;
+  readonly clientCount: number;
+  /** Each client's pause between operations, on average. */
+  readonly pauseMs: number;
+  /** Minimum time for which the clients go on. */
+  readonly durationMs: number;
+  readonly onProgress: (progress: Progress) => void;
+  /** Ends the run early. It is still judged. */
+  readonly signal: AbortSignal;
+};
+
+export type Progress = {
+  readonly elapsedMs: number;
+  readonly counts: ReturnType<Recorder["counts"]>;
+  readonly leader: number | null;
+  readonly term: number;
+  readonly fault: Planned | null;
+};
+
+export type Run = {
+  readonly evidence: Evidence;
+  readonly samples: readonly Sample[];
+  /** How long the clients ran. */
+  readonly lengthNs: number;
+};
+
+const progressEveryMs = 250;
+const logsEveryMs = 500;
+const wellAtFirstMs = 60_000;
+const settleMs = 60_000;
+const wholeLogsMs = 20_000;
+
+export async function run(options: RunOptions): Promise<Run> {
+  const { subject, durationMs, signal, seed, pauseMs } = options;
+  const { nodes } = subject;
+  const recorder = createRecorder();
+  const watch = watchNodes(nodes, recorder.nowNs);
+  const processor = watchProcessor(recorder.nowNs);
+  const logs = createLogs(nodes);
+  const ending = new AbortController();
+  const clients = startClients(options, recorder, ending.signal);
+  const store = startStoreClients({
+    nodes,
+    random: randomOf(seed).fork(0),
+    pauseMs,
+    nowNs: recorder.nowNs,
+    signal: ending.signal,
+  });
+  const longReads = createLongReadClient({ nodes, watchedRevision: store.watchedRevision });
+  const flags = runFlagClients({
+    nodes,
+    pauseMs,
+    nowNs: recorder.nowNs,
+    signal: ending.signal,
+    random: randomOf(seed).fork(1_000),
+  });
+  const jobs = startJobClients({
+    nodes,
+    pauseMs,
+    nowNs: recorder.nowNs,
+    signal: ending.signal,
+    random: randomOf(seed).fork(2_000),
+  });
+  const deployment = startDeployment(options, recorder, ending.signal);
+  const reading = keepReading(logs, ending.signal);
+  const write = writerOf(options, recorder);
+  const beganMs = performance.now();
+
+  const readLogs = async () => void (await logs.readAll(false));
+  const outcome = await strikeAll(options, {
+    recorder,
+    watch,
+    write: write.begin,
+    longReads,
+    readLogs,
+    deployment,
+  });
+  const leftMs = outcome.stuck === null ? durationMs - (performance.now() - beganMs) : 0;
+  await delay(Math.max(0, leftMs), undefined, { signal }).catch(() => undefined);
+
+  ending.abort();
+  await Promise.all([...clients, write.settled()]);
+  const lengthNs = recorder.nowNs();
+  // This comes before the other reads: leases that end still change the log.
+  const [storeEvidence, jobHistory, deploymentHistory] = await Promise.all([
+    ...([store.settled(), jobs.settled(), deployment?.settled() ?? null] as const),
+  ]);
+  await reading;
+  const rest = await lookAtRest(nodes, logs);
+  await watch.stop();
+  processor.stop();
+  const evidence: Evidence = {
+    ...outcome,
+    ...(await subject.evidence()),
+    operations: recorder.operations,
+    store: storeEvidence,
+    longReads: longReads.reads,
+    flags: await flags,
+    jobs: jobHistory,
+    deployment: deploymentHistory,
+    entries: logs.entries(),
+    conflicts: logs.conflicts,
+    ...rest,
+    processor: processor.spans,
+  };
+  return { evidence, samples: watch.samples, lengthNs };
+}
+
+function startClients(
+  { subject, seed, clientCount, pauseMs }: RunOptions,
+  recorder: Recorder,
+  signal: AbortSignal,
+): readonly Promise<void>[] {
+  const { nodes } = subject;
+  const random = randomOf(seed);
+  return Array.from({ length: clientCount }, (_, client) =>
+    runClient({ client, nodes, recorder, random: random.fork(client + 1), pauseMs, signal }),
+  );
+}
+
+function startDeployment(
+  { subject: { nodes, workloads } }: RunOptions,
+  { nowNs }: Recorder,
+  signal: AbortSignal,
+): DeploymentClient | null {
+  return workloads === null ? null : startDeploymentClient({ nodes, workloads, nowNs, signal });
+}
+
+type Watching = {
+  readonly recorder: Recorder;
+  readonly watch: Watch;
+  readonly write: (node: number) => void;
+  readonly longReads: LongReadClient;
+  readonly readLogs: () => Promise<void>;
+  readonly deployment: DeploymentClient | null;
+};
+
+/** Carries out the schedule on a cluster that is well, and reports progress. */
+async function strikeAll(options: RunOptions, watching: Watching): Promise<NemesisOutcome> {
+  const { subject, schedule, onProgress, signal } = options;
+  const { recorder, watch } = watching;
+  const wellness = bothOf(watchWellness(subject.nodes, recorder), watching.deployment);
+  const beganMs = performance.now();
+  let fault: Planned | null = null;
+  const telling = setInterval(() => {
+    const leader = watch.leader();
+    const term = leader === null ? 0 : (watch.latest(leader)?.term ?? 0);
+    const elapsedMs = performance.now() - beganMs;
+    onProgress({ elapsedMs, counts: recorder.counts(), leader, term, fault });
+  }, progressEveryMs);
+  const onStrike = (planned: Planned | null) => {
+    fault = planned;
+  };
+  try {
+    if (!(await wellness.becomesWell(wellAtFirstMs))) {
+      return { strikes: [], stuck: `before any fault: ${await wellness.why()}` };
+    }
+    return await runNemesis({ ...watching, subject, schedule, wellness, onStrike, signal });
+  } finally {
+    clearInterval(telling);
+  }
+}
+
+/** Combines two checks. The second begins once the first succeeds. */
+function bothOf(first: Wellness, second: Wellness | null): Wellness {
+  if (second === null) return first;
+  let isFirstWell = false;
+  return {
+    async becomesWell(withinMs) {
+      isFirstWell = await first.becomesWell(withinMs);
+      return isFirstWell && (await second.becomesWell(withinMs));
+    },
+    why: () => (isFirstWell ? second : first).why(),
+  };
+}
+
+async function keepReading(logs: Logs, signal: AbortSignal): Promise<void> {
+  while (!signal.aborted) {
+    await logs.readAll(false);
+    await delay(logsEveryMs, undefined, { signal }).catch(() => undefined);
+  }
+}
+
+/** Makes the writes that faults ask for. Each is recorded like one of a client of its own. */
+function writerOf({ subject, clientCount }: RunOptions, recorder: Recorder) {
+  const pending: Promise<void>[] = [];
+  return {
+    begin(node: number): void {
+      const client = clientCount + pending.length;
+      pending.push(incrementOnce({ client, nodes: subject.nodes, recorder }, node));
+    },
+    settled: async () => void (await Promise.all(pending)),
+  };
+}
+
+/** Reads each log from its beginning. A part that did not come in time is asked for again. */
+async function readWhole(logs: Logs): Promise<readonly UnreadLog[]> {
+  let unread: readonly UnreadLog[] = [];
+  await becomes(async () => {
+    unread = await logs.readAll(true);
+    return unread.length === 0;
+  }, wholeLogsMs);
+  return unread;
+}
+
+const statusSchema = z.object({
+  appliedIndex: z.number(),
+  checkpoint: z.object({ index: z.number() }).nullable(),
+});
+const receiptSchema = z.object({
+  checkpoint: z.object({ index: z.number(), logRoot: z.string(), stateHash: z.string() }),
+});
+const counterSchema = z.object({ value: z.number() });
+
+/** Reads what the nodes hold once the clients are silent. */
+async function lookAtRest(
+  nodes: readonly SubjectNode[],
+  logs: Logs,
+): Promise<Pick<Evidence, "unread" | "finals">> {
+  await finalsOf(nodes, logs);
+  const unread = await readWhole(logs);
+  // Timers of services still write, so the states have to be as new as the logs.
+  return { unread, finals: await finalsOf(nodes, logs) };
+}
+
+/** Once the clients are silent, waits until all nodes hold the same, if they ever do. */
+async function finalsOf(nodes: readonly SubjectNode[], logs: Logs): Promise<readonly Final[]> {
+  const until = performance.now() + settleMs;
+  for (;;) {
+    await logs.readAll(false);
+    const finals = await Promise.all(nodes.map(finalOf));
+    const last = logs.entries().at(-1);
+    if (finals.every((final) => isSettled(final, finals, last))) return finals;
+    if (performance.now() > until) return finals;
+    await delay(logsEveryMs);
+  }
+}
+
+/** A log at rest ends with a checkpoint. If another entry is last, one is yet to come. */
+function isSettled(
+  final: Final,
+  [first]: readonly Final[],
+  last: Pick<LogEntry, "index" | "kind"> | undefined,
+): boolean {
+  if (first === undefined || "unseen" in first || "unseen" in final) return false;
+  const { appliedIndex, checkpoint } = final;
+  const same = checkpoint?.index === first.checkpoint?.index;
+  const atRest = last?.kind === "checkpoint" && appliedIndex >= last.index;
+  return atRest && checkpoint !== null && same;
+}
+
+async function finalOf({ name, url }: SubjectNode): Promise<Final> {
+  return { node: name, ...(await stateAt(url).catch(unseen)) };
+}
+
+/** @throws Error if the node does not answer, or has not found its place yet */
+async function stateAt(url: string): Promise<FinalState> {
+  const [{ appliedIndex, checkpoint: newest }, { value }] = await Promise.all([
+    get(url, "/status", statusSchema),
+    get(url, "/counter?consistency=local", counterSchema),
+  ]);
+  if (newest === null) return { appliedIndex, value, checkpoint: null };
+  const { checkpoint } = await get(url, `/receipts/${newest.index}`, receiptSchema);
+  return { appliedIndex, value, checkpoint };
+}
+
+async function get<T>(url: string, path: string, schema: z.ZodType<T>): Promise<T> {
+  const options = { method: "GET", headers: {}, body: null, timeoutMs: 2_000 } as const;
+  const reply = await call({ url: `${url}${path}`, ...options });
+  if (reply.outcome !== "ok") throw new Error(`${path}: ${reply.error}`);
+  const { data } = schema.safeParse(reply.body);
+  if (data === undefined) throw new Error(`${path}: an answer that cannot be read`);
+  return data;
+}

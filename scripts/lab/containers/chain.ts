@@ -1,0 +1,49 @@
+/** The chain of a compose project. */
+import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { ChangeError } from "../../lib/failure.ts";
+import { becomes } from "../../lib/wait.ts";
+import { blocksOf, headOf } from "../../local/chain/blocks.ts";
+import { type Parts, paths } from "../../target/docker/parts.ts";
+import type { ChainFaults } from "../breakable.ts";
+import { start, stop } from "./containers.ts";
+import { workOn } from "./volumes.ts";
+
+/** The chain writes its state when it is asked to end. */
+const graceSeconds = 10;
+const answersWithinMs = 60_000;
+
+export type ChainOptions = {
+  readonly container: string;
+  readonly rpc: Endpoint;
+  readonly contractNow: () => Promise<string>;
+  readonly say: (line: string) => void;
+};
+
+export function containerChain({ container, rpc, contractNow, say }: ChainOptions): ChainFaults {
+  return {
+    ...blocksOf(rpc, contractNow),
+    async stop() {
+      await stop(container, graceSeconds);
+      say("chain stopped");
+    },
+    async start() {
+      await start(container);
+      const answers = () =>
+        headOf(rpc).then(
+          () => true,
+          () => false,
+        );
+      if (await becomes(answers, answersWithinMs)) return say("chain started");
+      throw new ChangeError(`the chain did not answer within ${answersWithinMs / 1_000} s`);
+    },
+    blockTimeSeconds: null,
+  };
+}
+
+/** @throws ChangeError */
+export async function contractOf([node]: Parts["nodes"]): Promise<string> {
+  const text = node === undefined ? "" : await workOn(node, [`cat ${paths.contractFile}`]);
+  const contract = /^CONTRACT_ADDRESS=(0x[0-9a-fA-F]{40})$/m.exec(text)?.[1];
+  if (contract !== undefined) return contract;
+  throw new ChangeError(`there is no contract yet: ${paths.contractFile} names none`);
+}

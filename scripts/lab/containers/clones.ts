@@ -1,0 +1,100 @@
+/** Clones: second containers of members that run already. */
+
+import { ChangeError } from "../../lib/failure.ts";
+import { becomes } from "../../lib/wait.ts";
+import { cloneName } from "../../local/control/faults.ts";
+import { nodeName } from "../../local/node.ts";
+import { docker } from "../../target/docker/docker.ts";
+import { labels, meshName, type NodePart, nodeIn, type Parts } from "../../target/docker/parts.ts";
+import { type CloneFaults, cloneReadyWithinMs } from "../breakable.ts";
+import { kill, start } from "./containers.ts";
+import type { Mesh } from "./levers.ts";
+import { connect } from "./networks.ts";
+import { copyDisk, copyPath, mountsOf } from "./volumes.ts";
+
+/** No port of a clone is published, so it is asked from within, where no certificate needs a check. */
+const question =
+  "process.env.NODE_TLS_REJECT_UNAUTHORIZED = '0';" +
+  "fetch(new URL(process.env.ENDPOINT).protocol + '//127.0.0.1:8080/status')" +
+  ".then((answer) => answer.json())" +
+  ".then(({ role }) => process.exit(role === 'unregistered' ? 1 : 0), () => process.exit(1))";
+
+export type ClonesOptions = {
+  readonly project: string;
+  readonly partsNow: () => Promise<Parts>;
+  /** Docker's name of the network on which nodes reach the chain. */
+  readonly back: string;
+  readonly meshes: readonly Mesh[];
+  /** Called for a clone that has ended, before its container is removed. */
+  readonly ended: (clone: NodePart) => Promise<void>;
+  readonly say: (line: string) => void;
+};
+
+export function containerClones(options: ClonesOptions): CloneFaults {
+  const { project, partsNow, back, meshes, ended, say } = options;
+  const nameOf = (number: number) => `${project}-${cloneName(number)}`;
+
+  async function remove(clone: NodePart): Promise<void> {
+    await kill(clone.name);
+    await ended(clone);
+    await docker(["rm", clone.name]);
+  }
+
+  return {
+    async prepare(number) {
+      const parts = await partsNow();
+      if (parts.clones.some((clone) => clone.number === number && clone.status === "running")) {
+        throw new ChangeError(`${cloneName(number)} runs already; heal ends it`);
+      }
+      await copyDisk(nodeIn(parts, number), "clones");
+    },
+    async start(number) {
+      const parts = await partsNow();
+      // A clone that has ended by itself still has its container.
+      for (const old of parts.clones) if (old.number === number) await remove(old);
+      const node = nodeIn(parts, number);
+      await docker(creationOf(node, nameOf(number), back));
+      // Members find it by the name of its original: docker gives them both addresses in turn.
+      for (const network of node.addresses.keys()) {
+        const isMesh = meshes.some((mesh) => mesh.network === network);
+        const alias = isMesh ? meshName(node) : nameOf(number);
+        if (network !== back) await connect(network, nameOf(number), alias);
+      }
+      await start(nameOf(number));
+      const asks = ["exec", nameOf(number), "node", "--eval", question];
+      const answers = () =>
+        docker(asks)
+          .then(() => true)
+          .catch(() => false);
+      await becomes(answers, cloneReadyWithinMs);
+      say(`${cloneName(number)} started beside ${nodeName(number)}`);
+    },
+    async endAll() {
+      for (const clone of (await partsNow()).clones) {
+        await remove(clone);
+        say(`${cloneName(clone.number)} ended`);
+      }
+    },
+  };
+}
+
+/** Like the original that compose made, but with another disk, and without published ports. */
+function creationOf(node: NodePart, name: string, network: string): readonly string[] {
+  // So `docker compose down` removes it with the others, and `up` as one too many.
+  const given = { ...node.labels, [labels.number]: "2", [labels.clone]: "yes" };
+  const environment = new Map([...node.environment, ["DATA_DIR", copyPath("clones", node.number)]]);
+  // The file is on a volume of the original, whose programs read it.
+  environment.delete("SHARED_PORTS_FILE");
+  return [
+    ...["create", "--name", name, "--network", network, "--user", node.user],
+    ...["--read-only", "--tmpfs", "/tmp:size=64m"],
+    // A node that is root works on volumes of the image's own user.
+    ...["--cap-drop", "ALL", "--cap-add", "DAC_OVERRIDE"],
+    ...["--security-opt", "no-new-privileges:true"],
+    ...Object.entries(given).flatMap(([key, value]) => ["--label", `${key}=${value}`]),
+    ...[...environment].flatMap(([key, value]) => ["--env", `${key}=${value}`]),
+    ...mountsOf(node),
+    node.image,
+    ...node.command,
+  ];
+}

@@ -1,0 +1,200 @@
+/**
+ * The compose model of a cluster under test. It is made from that of `compose/cluster.yaml`, with
+ * as many nodes as wanted and the means for faults.
+ *
+ * - Each pair of nodes has a network of its own, so that any set of pairs can be parted.
+ * - Folders of the host stand in for volumes, and containers run as its user: disks can be copied.
+ * - The chain is published on the loopback; each node may be led to it by a proxy.
+ */
+import { join } from "node:path";
+import { z } from "zod";
+import { clockFileOf, clockPreload, clockVariable } from "../../local/network/clocks.ts";
+import { host } from "../../target/ports.ts";
+import { conditionFileOf, diskPreload, diskVariable } from "../diskFaults/conditions.ts";
+import { aliasOf, linksIn, type Place, type PlacedNode } from "./place.ts";
+import { engineGroup, engineSocket } from "./workloads.ts";
+
+const volumeSchema = z.looseObject({ source: z.string(), target: z.string() });
+const serviceSchema = z.looseObject({
+  environment: z.record(z.string(), z.string()).default({}),
+  command: z.array(z.string()),
+  volumes: z.array(volumeSchema).default([]),
+  networks: z.record(z.string(), z.unknown()).optional(),
+  healthcheck: z.looseObject({}).optional(),
+  depends_on: z.record(z.string(), z.unknown()).optional(),
+});
+/** The part of the output of `docker compose config --format json` that is read here. */
+export const baseSchema = z.object({
+  services: z.object({
+    prepare: serviceSchema,
+    chain: serviceSchema,
+    simulator: serviceSchema,
+    pccs: serviceSchema,
+    "set-up": serviceSchema,
+    node1: serviceSchema,
+  }),
+  networks: z.record(z.string(), z.looseObject({ name: z.string() })),
+});
+
+export type Base = z.infer<typeof baseSchema>;
+type Service = z.infer<typeof serviceSchema>;
+
+export type ModelOptions = {
+  readonly place: Place;
+  readonly project: string;
+  /** `uid:gid` of the user that runs everything. */
+  readonly user: string;
+  readonly nodeEnvironment: Readonly<Record<string, string>>;
+  /** The chain's URL for each node; `null`: as in the base. */
+  readonly rpcUrlOf: ((number: number) => string) | null;
+};
+
+const clocksTarget = "/chaos/clocks";
+/** With this ending, it is a module wherever it lies. */
+const preloadTarget = "/chaos/clock.mts";
+const conditionsTarget = "/chaos/disks";
+const diskPreloadTarget = "/chaos/disk.mts";
+const dataTarget = "/data";
+const chainPort = 8545;
+const nodePort = 8080;
+
+export function modelOf(base: Base, options: ModelOptions): unknown {
+  const { place, project } = options;
+  const { services } = base;
+  const nodes = place.nodes.map((node) => [node.name, nodeService(services.node1, node, options)]);
+  return {
+    name: project,
+    services: {
+      prepare: common(services.prepare, options),
+      chain: chainService(services.chain, options),
+      simulator: simulatorService(services.simulator, options),
+      pccs: common(services.pccs, options),
+      "set-up": setUpService(services["set-up"], options),
+      ...Object.fromEntries(nodes),
+    },
+    networks: networksOf(base, place),
+  };
+}
+
+/** The common part of all containers: the host's user and folders, and a complete log. */
+function common({ build, ...service }: Service, { place, user }: ModelOptions) {
+  const folders: Readonly<Record<string, string>> = {
+    chain: place.chain,
+    sockets: place.sockets,
+    contract: place.contract,
+  };
+  return {
+    ...service,
+    user,
+    volumes: service.volumes.map((volume) => bound(volume, folders[volume.source] ?? "")),
+    logging: { driver: "json-file", options: { "max-size": "1g" } },
+  };
+}
+
+function chainService(service: Service, options: ModelOptions) {
+  const chain = common(service, options);
+  return {
+    ...chain,
+    // Docker publishes no ports of a container that is only on internal networks.
+    networks: { back: null, front: null },
+    ports: [published(options.place.chainPort, chainPort)],
+  };
+}
+
+function simulatorService(service: Service, options: ModelOptions) {
+  const { place } = options;
+  const simulator = common(service, options);
+  const socket = `/cluster/sockets/${place.nodes.at(-1)?.name}/dstack.sock`;
+  return {
+    ...simulator,
+    command: simulator.command.map((word) =>
+      word.startsWith("--instances=") ? `--instances=${place.nodes.length}` : word,
+    ),
+    healthcheck: { ...service.healthcheck, test: ["CMD", "test", "-S", socket] },
+  };
+}
+
+function setUpService(service: Service, options: ModelOptions) {
+  const setUp = common(service, options);
+  const agents = options.place.nodes.map(
+    ({ name }) => `${name}=/cluster/sockets/${name}/dstack.sock`,
+  );
+  return { ...setUp, environment: { ...setUp.environment, AGENTS: agents.join(",") } };
+}
+
+function nodeService(service: Service, placed: PlacedNode, options: ModelOptions) {
+  const { place, nodeEnvironment, rpcUrlOf } = options;
+  const { number, name } = placed;
+  // While a node starts, a health check takes a process a second, and shows nothing new.
+  const { volumes, networks, healthcheck, ...node } = common(service, options);
+  const links = linksIn(place)
+    .filter(({ numbers }) => numbers.includes(number))
+    .map(({ key }) => [key, { aliases: [aliasOf(name)] }]);
+  // The host's folders need no new owner.
+  const { disks, ...needed } = node.depends_on ?? {};
+  const { mesh, ...otherNetworks } = networks ?? {};
+  const { PEER_ENDPOINT: peerEndpoint = "" } = node.environment;
+  const [, peerPort] = peerEndpoint.split(":");
+  const group = engineGroup();
+  return {
+    ...node,
+    depends_on: needed,
+    ...(group === null ? {} : { group_add: [group] }),
+    // The preloads come before the program's own file, which is the last argument.
+    command: node.command.toSpliced(
+      -1,
+      0,
+      "--import",
+      preloadTarget,
+      "--import",
+      diskPreloadTarget,
+    ),
+    environment: {
+      ...node.environment,
+      ...nodeEnvironment,
+      ...(group === null ? {} : { DOCKER_SOCKET: engineSocket }),
+      ...(rpcUrlOf === null ? {} : { RPC_URLS: rpcUrlOf(number) }),
+      DSTACK_SIMULATOR_ENDPOINT: `/cluster/sockets/${name}/dstack.sock`,
+      ENDPOINT: placed.url,
+      PEER_ENDPOINT: `${aliasOf(name)}:${peerPort}`,
+      [clockVariable]: join(clocksTarget, clockFileOf(number)),
+      [diskVariable]: join(conditionsTarget, conditionFileOf(number)),
+    },
+    networks: { ...otherNetworks, ...Object.fromEntries(links) },
+    volumes: [
+      ...volumes.filter(({ target }) => target !== dataTarget),
+      bind(placed.disk, dataTarget),
+      ...(group === null ? [] : [bind(engineSocket, engineSocket)]),
+      { ...bind(clockPreload, preloadTarget), read_only: true },
+      { ...bind(place.clocks, clocksTarget), read_only: true },
+      { ...bind(diskPreload, diskPreloadTarget), read_only: true },
+      { ...bind(place.diskConditions, conditionsTarget), read_only: true },
+    ],
+    ports: [published(placed.port, nodePort)],
+  };
+}
+
+function networksOf({ networks }: Base, place: Place) {
+  const { mesh, back, front } = networks;
+  const unnamed = (network: object | undefined) => ({ ...network, name: undefined });
+  return {
+    back: unnamed(back),
+    front: unnamed(front),
+    ...Object.fromEntries(linksIn(place).map(({ key }) => [key, unnamed(mesh)])),
+  };
+}
+
+type Volume = { readonly target: string; readonly read_only?: unknown };
+
+function bound({ target, read_only }: Volume, source: string) {
+  return { ...bind(source, target), ...(read_only === undefined ? {} : { read_only }) };
+}
+
+/** Docker would make a missing folder itself, but as root. */
+function bind(source: string, target: string) {
+  return { type: "bind", source, target, bind: { create_host_path: false } };
+}
+
+function published(port: number, target: number) {
+  return { host_ip: host, published: String(port), target, protocol: "tcp" };
+}

@@ -1,0 +1,51 @@
+/** The state of a cluster of containers, as docker and the nodes show it. */
+
+import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { headOf } from "../../local/chain/blocks.ts";
+import { clonedMark } from "../../local/control/faults.ts";
+import type { Mark } from "../../local/control/words.ts";
+import type { Description } from "../../target/docker/descriptions.ts";
+import { docker } from "../../target/docker/docker.ts";
+import { type NodePart, type Parts, paths } from "../../target/docker/parts.ts";
+import { agentlessMark, type Observation, type ObservedNode, observeNode } from "../observation.ts";
+
+/** @param marksOn returns other faults on a node */
+export async function observe(
+  parts: Parts,
+  rpc: Endpoint,
+  marksOn: (node: NodePart) => readonly Mark[],
+): Promise<Observation> {
+  const agents = await numbersWithAgent(parts.simulator);
+  const [nodes, head] = await Promise.all([
+    Promise.all(
+      parts.nodes.map((node) => {
+        const clone = parts.clones.find(({ number }) => number === node.number);
+        const marks = [
+          ...(agents.has(node.number) ? [] : [agentlessMark]),
+          ...marksOn(node),
+          ...(clone?.status === "running" ? [clonedMark] : []),
+        ];
+        return observeNode({ ...seenOf(node), marks });
+      }),
+    ),
+    parts.chain.status === "running" ? headOf(rpc).catch(() => null) : null,
+  ]);
+  return { nodes, head };
+}
+
+function seenOf({ number, environment, status }: NodePart) {
+  return { number, url: environment.get("ENDPOINT") ?? "", process: processOf(status) };
+}
+
+function processOf(status: Description["status"]): ObservedNode["process"] {
+  if (status === "paused") return "paused";
+  return status === "running" ? "runs" : "down";
+}
+
+/** Numbers of the nodes whose guest agent's socket is where it should be. */
+async function numbersWithAgent({ name, status }: Description): Promise<ReadonlySet<number>> {
+  if (status !== "running") return new Set();
+  const script = `ls ${paths.sockets}/node*/dstack.sock 2>/dev/null || true`;
+  const found = (await docker(["exec", name, "sh", "-c", script])).matchAll(/\/node(\d+)\//g);
+  return new Set([...found].map(([, digits]) => Number(digits)));
+}

@@ -1,0 +1,89 @@
+/** The folders of a cluster of containers under test, and the names of its parts. */
+import { join } from "node:path";
+import { makeFolder } from "../../../node/src/folder.ts";
+import { nodeName } from "../../local/node.ts";
+import { chainPortOf, firstNumbers, host, nodePortsOf } from "../../target/ports.ts";
+
+/** All folders are absolute paths on the host, and are mounted into containers. */
+export type Place = {
+  readonly composeFile: string;
+  readonly chain: string;
+  readonly sockets: string;
+  readonly contract: string;
+  readonly clocks: string;
+  readonly diskConditions: string;
+  readonly logs: string;
+  /** node1 is the first. */
+  readonly nodes: readonly PlacedNode[];
+  readonly chainPort: number;
+};
+
+export type PlacedNode = {
+  readonly number: number;
+  /** Name of its service. */
+  readonly name: string;
+  readonly disk: string;
+  /** A port on the loopback. */
+  readonly port: number;
+  readonly url: string;
+};
+
+export type PlaceOptions = {
+  readonly dataDir: string;
+  readonly nodeCount: number;
+  readonly basePort: number;
+  /** A folder whose path is short enough for sockets in it. */
+  readonly sockets: string;
+};
+
+export function placeOf({ dataDir, nodeCount, basePort, sockets }: PlaceOptions): Place {
+  const within = (...path: readonly string[]) => join(dataDir, "cluster", ...path);
+  return {
+    composeFile: within("compose.json"),
+    chain: within("chain"),
+    sockets,
+    contract: within("contract"),
+    clocks: within("clocks"),
+    diskConditions: within("disk-conditions"),
+    logs: within("logs"),
+    nodes: firstNumbers(nodeCount).map((number) => {
+      const [name, port] = [nodeName(number), nodePortsOf(basePort, number).http];
+      return { number, name, disk: within(name), port, url: `http://${host}:${port}` };
+    }),
+    chainPort: chainPortOf(basePort),
+  };
+}
+
+/** Docker would make them itself, but as root. */
+export async function makeFolders(place: Place): Promise<void> {
+  const { chain, contract, clocks, diskConditions, logs, nodes } = place;
+  for (const folder of [
+    chain,
+    contract,
+    clocks,
+    diskConditions,
+    logs,
+    ...nodes.map(({ disk }) => disk),
+  ]) {
+    await makeFolder(folder);
+  }
+}
+
+/** The name by which members know a node. It exists only on the node's links. */
+export function aliasOf(name: string): string {
+  return `${name}.mesh`;
+}
+
+/** Each pair of nodes, with its own network. */
+export function linksIn({ nodes }: Pick<Place, "nodes">): readonly Link[] {
+  return nodes.flatMap(({ number }) =>
+    nodes
+      .filter((other) => other.number > number)
+      .map((other) => ({
+        key: `link-${number}-${other.number}`,
+        numbers: [number, other.number],
+      })),
+  );
+}
+
+export type Link = { readonly key: string; readonly numbers: readonly number[] };

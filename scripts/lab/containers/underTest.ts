@@ -1,0 +1,84 @@
+/** The containers of a cluster under test: builds, starts, logs and removes them. */
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { StartError } from "../../lib/failure.ts";
+import { becomes } from "../../lib/wait.ts";
+import { serves, whyNotServing } from "../../local/node.ts";
+import { projectRoot } from "../../local/programs.ts";
+import { docker, type Printed } from "../../target/docker/docker.ts";
+import { logsOf } from "./containers.ts";
+import { baseSchema, modelOf } from "./model.ts";
+import type { Place } from "./place.ts";
+import { openProject, type Project } from "./project.ts";
+
+export type ContainersOptions = {
+  readonly place: Place;
+  readonly project: string;
+  readonly image: string;
+  readonly nodeEnvironment: Readonly<Record<string, string>>;
+  /** `null`: nodes connect to the chain itself. */
+  readonly rpcUrlOf: ((number: number) => string) | null;
+};
+
+const baseFile = join(projectRoot, "compose", "cluster.yaml");
+const upWithinSeconds = 180;
+
+/**
+ * Builds the image from the present sources.
+ *
+ * @throws DockerError with the builder's message
+ */
+export async function buildImage(image: string, signal: AbortSignal): Promise<void> {
+  await baseProject(image).compose(["build"], signal);
+}
+
+/** Also removes the image that stands in for dstack. Their layers stay in the builder's cache. */
+export async function removeImage(image: string): Promise<void> {
+  await docker(["image", "rm", "--force", image, `${image}-testbed`]);
+}
+
+/** Writes the compose file of a project that does not run yet. */
+export async function writeModel(options: ContainersOptions): Promise<Project> {
+  const { place, project, image } = options;
+  const base = await baseProject(image).compose(["config", "--format", "json"]);
+  const user = `${process.getuid?.() ?? 0}:${process.getgid?.() ?? 0}`;
+  const model = modelOf(baseSchema.parse(JSON.parse(base)), { ...options, user });
+  writeFileSync(place.composeFile, `${JSON.stringify(model, null, 2)}\n`);
+  return openProject({ name: project, files: [place.composeFile] });
+}
+
+function baseProject(image: string): Project {
+  return openProject({ name: "base", files: [baseFile], env: { CLUSTER_IMAGE: image } });
+}
+
+/**
+ * Resolves once every node serves.
+ *
+ * @throws DockerError with compose's message, StartError with the nodes' reasons
+ */
+export async function bringUp(project: Project, { nodes }: Place, signal: AbortSignal) {
+  const bound = ["--wait-timeout", String(upWithinSeconds)];
+  await project.compose(["--progress", "quiet", "up", "--detach", "--wait", ...bound], signal);
+  for (const { name, url } of nodes) {
+    const serving = () => signal.aborted || serves(url);
+    if (await becomes(serving, upWithinSeconds * 1_000)) continue;
+    throw new StartError(`${name} does not serve: ${await whyNotServing(url)}`);
+  }
+  signal.throwIfAborted();
+}
+
+/** Removes the containers in any state, and their networks. */
+export async function bringDown(project: Project): Promise<void> {
+  await project.compose(["down", "--volumes", "--remove-orphans", "--timeout", "0"]);
+}
+
+/** Writes the log of each container into a file of its own. */
+export async function keepLogs(project: Project, place: Place): Promise<void> {
+  for (const [service, container] of await project.containers()) {
+    keepLog(place, service, await logsOf(container));
+  }
+}
+
+export function keepLog({ logs }: Place, name: string, { stdout, stderr }: Printed): void {
+  writeFileSync(join(logs, `${name}.log`), `${stdout}${stderr}`);
+}

@@ -1,0 +1,48 @@
+/** Makes the nodes' disks slow or full, through the files that `diskPreload.ts` reads. */
+import { rename, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { makeFolder } from "../../../node/src/folder.ts";
+import type { Command } from "../../lib/child.ts";
+import { nodeName } from "../../local/node.ts";
+import type { DiskCondition } from "./diskPreload.ts";
+
+export type DiskConditions = {
+  adapt(number: number, command: Command): Command;
+  /** Returns a function that makes the disk healthy again. */
+  impair(number: number, condition: DiskCondition): Promise<() => Promise<void>>;
+};
+
+export const diskPreload = fileURLToPath(new URL("./diskPreload.ts", import.meta.url));
+/** The environment variable with the path of the condition's file. */
+export const diskVariable = "CHAOS_DISK";
+
+export function conditionFileOf(number: number): string {
+  return `${nodeName(number)}.disk`;
+}
+
+/** @param folder made when the first disk is impaired */
+export function createDiskConditions(folder: string): DiskConditions {
+  const fileOf = (number: number) => join(folder, conditionFileOf(number));
+
+  async function set(number: number, condition: DiskCondition): Promise<void> {
+    await makeFolder(folder);
+    // Replaced in one step, so that nobody reads half a file.
+    const next = `${fileOf(number)}.next`;
+    await writeFile(next, JSON.stringify(condition));
+    await rename(next, fileOf(number));
+  }
+
+  return {
+    adapt: (number, command) => ({
+      ...command,
+      // The preload comes before the program's own file, which is the last argument.
+      args: command.args.toSpliced(-1, 0, "--import", diskPreload),
+      env: { ...command.env, [diskVariable]: fileOf(number) },
+    }),
+    async impair(number, condition) {
+      await set(number, condition);
+      return () => set(number, { delayMs: 0, isFull: false });
+    },
+  };
+}

@@ -1,0 +1,45 @@
+/** The faults that a person can ask for. */
+import type { RpcBehaviour } from "../../local/control/words.ts";
+
+/** A node by its number, or by its role at that moment. */
+export type Target = number | "leader" | "follower" | "all";
+
+export type NodeAct =
+  | "kill"
+  | "pause"
+  | "resume"
+  | "restart"
+  | "wipe"
+  | "save"
+  | "rollback"
+  | "clone";
+
+export type Partition = {
+  readonly kind: "partition";
+  /** The nodes that the others are cut off from; all others by default. */
+  readonly from?: readonly Target[] | undefined;
+  readonly oneWay: boolean;
+  /** Whether earlier cuts stay. */
+  readonly stay?: boolean | undefined;
+};
+
+/** Acts on nodes from outside their processes, which last until they are healed. */
+export type LeverAct =
+  | Partition
+  | { readonly kind: "slow"; readonly delayMs: number }
+  | { readonly kind: "lossy"; readonly lossPercent: number }
+  | { readonly kind: "rpc"; readonly behaviour: RpcBehaviour }
+  | { readonly kind: "clock"; readonly offMs: number };
+
+export type Action =
+  | { readonly kind: "nodes"; readonly act: NodeAct; readonly targets: readonly Target[] }
+  | { readonly kind: "lever"; readonly act: LeverAct; readonly targets: readonly Target[] }
+  | { readonly kind: "handover"; readonly to: Target }
+  | { readonly kind: "chain"; readonly act: "stop" | "start" }
+  /** `null`: one block per transaction, at once. */
+  | { readonly kind: "block-time"; readonly seconds: number | null }
+  | { readonly kind: "take-back"; readonly how: "reorg" | "rollback"; readonly blocks: number }
+  /** Without targets, stops the process that serves all nodes. */
+  | { readonly kind: "stop-agents"; readonly targets: readonly Target[] }
+  | { readonly kind: "start-agents" }
+  | { readonly kind: "heal" };

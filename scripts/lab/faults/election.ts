@@ -1,0 +1,124 @@
+/** Reports the election that a fault causes, from the members' own election events. */
+import { setTimeout as delay } from "node:timers/promises";
+import { z } from "zod";
+import { elapsed } from "../../lib/elapsed.ts";
+import { get } from "../../lib/get.ts";
+import { readJson } from "../../lib/readJson.ts";
+import { becomes } from "../../lib/wait.ts";
+import { nodeName } from "../../local/node.ts";
+import { leaderIn, type Observation, observeNode } from "../observation.ts";
+
+export type ElectionStep = {
+  /** Milliseconds since the fault began. */
+  readonly afterMs: number;
+  readonly member: string;
+  /** The member's event, or "serving" when the new leader first serves. */
+  readonly event: string;
+  readonly message: string;
+};
+
+const timeoutMs = 5_000;
+const pollMs = 50;
+
+const reportSchema = z.object({
+  timeMs: z.number(),
+  /** Nodes of earlier releases have none. */
+  electionEvents: z
+    .array(z.object({ timeMs: z.number(), event: z.string(), message: z.string() }))
+    .default([]),
+});
+
+/**
+ * Polls the nodes until a leader of a later term serves, or `signal` is aborted. It runs beside the wait for the whole
+ * cluster, whose observations take too long to time anything.
+ *
+ * @param faultMs when the fault began, by `Date.now()`
+ * @returns `null` if no new leader was seen to serve
+ */
+export async function watchForNewLeader(
+  before: Observation,
+  faultMs: number,
+  signal: AbortSignal,
+): Promise<ElectionStep | null> {
+  const oldLeader = leaderIn(before.nodes);
+  const termBefore = Math.max(...before.nodes.map(({ status }) => status?.term ?? 0));
+  // The old leader is left out: a frozen one would hold up every round.
+  const others = before.nodes.filter((node) => node !== oldLeader);
+  for (;;) {
+    const isLastRound = signal.aborted;
+    const leader = leaderIn(await Promise.all(others.map(observeNode)));
+    if (leader?.trouble === null && (leader.status?.term ?? 0) > termBefore) {
+      const member = nodeName(leader.number);
+      return { afterMs: Date.now() - faultMs, member, event: "serving", message: "serves writes" };
+    }
+    if (isLastRound) return null;
+    await delay(pollMs);
+  }
+}
+
+/**
+ * Collects all steps, oldest first. Members log a new leader only once they have read its voters from the chain, which
+ * can be after it serves.
+ *
+ * @param serving the result of `watchForNewLeader`
+ */
+export async function collectElection(
+  after: Observation,
+  faultMs: number,
+  serving: ElectionStep | null,
+): Promise<readonly ElectionStep[]> {
+  if (serving === null) return fetchElectionSteps(after, faultMs);
+  let steps: readonly ElectionStep[] = [];
+  await becomes(async () => {
+    steps = await fetchElectionSteps(after, faultMs);
+    return steps.length === 0 || steps.some(({ event }) => event === "new-leader");
+  }, timeoutMs);
+  return [...steps, serving].sort((a, b) => a.afterMs - b.afterMs);
+}
+
+export function formatStep({ afterMs, member, event, message }: ElectionStep): string {
+  const isAboutCluster = ["new-leader", "joined", "left"].includes(event);
+  return `${elapsed(afterMs)} ${isAboutCluster ? message : `${member}: ${message}`}`;
+}
+
+/**
+ * @param faultMs when the fault began, by `Date.now()`
+ * @returns the running members' events since then, oldest first
+ */
+async function fetchElectionSteps(
+  { nodes }: Observation,
+  faultMs: number,
+): Promise<readonly ElectionStep[]> {
+  const running = nodes.filter(({ process }) => process === "runs");
+  const perMember = await Promise.all(
+    running.map(({ number, url }) => fetchMemberSteps(nodeName(number), url, faultMs)),
+  );
+  const steps = perMember.flat().sort((a, b) => a.afterMs - b.afterMs);
+  // Every member reports the same new leader. The first report is enough.
+  const isRepeated = (step: ElectionStep, at: number) =>
+    step.event === "new-leader" && steps.findIndex(({ message }) => message === step.message) < at;
+  return steps.filter((step, at) => !isRepeated(step, at));
+}
+
+async function fetchMemberSteps(
+  member: string,
+  url: string,
+  faultMs: number,
+): Promise<readonly ElectionStep[]> {
+  const sentMs = Date.now();
+  const response = await get(`${url}/ws/metrics`, timeoutMs).catch(() => null);
+  const receivedMs = Date.now();
+  const report = readJson(response?.text ?? "", reportSchema);
+  if (!report.ok) return [];
+  const { timeMs, electionEvents } = report.value;
+  // The member's clock may differ from ours, as after `fault clock`. It made the report between the two readings.
+  const aheadMs = timeMs - Math.min(Math.max(timeMs, sentMs), receivedMs);
+  return electionEvents
+    .map(({ timeMs: eventMs, event, message }) => ({
+      afterMs: eventMs - aheadMs - faultMs,
+      member,
+      event,
+      message,
+    }))
+    .filter(({ afterMs }) => afterMs >= 0);
+}

@@ -1,0 +1,51 @@
+/** Finds the nodes that a word on the command line means, in the cluster as it is seen. */
+import { InvalidArgumentError } from "commander";
+import { ChangeError } from "../../lib/failure.ts";
+import { nodeName } from "../../local/node.ts";
+import { nodeNumberMax } from "../../target/ports.ts";
+import { leaderIn, type Observation } from "../observation.ts";
+import type { Target } from "./action.ts";
+
+/** @throws InvalidArgumentError */
+export function targetOf(text: string): Target {
+  if (text === "leader" || text === "follower" || text === "all") return text;
+  const digits = /^(?:node)?([1-9]\d?)$/.exec(text)?.[1];
+  if (digits !== undefined) return Number(digits);
+  throw new InvalidArgumentError(
+    `Expected leader, follower, all, or the number of a node from 1 to ${nodeNumberMax}.`,
+  );
+}
+
+/**
+ * @returns numbers of nodes, each once, in the order of the words
+ * @throws ChangeError if no node is meant
+ */
+export function resolveTargets(
+  targets: readonly Target[],
+  observation: Observation,
+): readonly number[] {
+  return [...new Set(targets.flatMap((target) => resolve(target, observation)))];
+}
+
+function resolve(target: Target, { nodes }: Observation): readonly number[] {
+  const numbers = nodes.map(({ number }) => number);
+  if (target === "all") return numbers;
+  if (target === "leader") {
+    const leader = leaderIn(nodes);
+    if (leader === null)
+      throw new ChangeError("the cluster has no leader; name a node, such as node2");
+    return [leader.number];
+  }
+  if (target === "follower") {
+    const following = nodes.filter(({ status }) => status?.role === "follower");
+    // A follower that has lost its leader is chosen only if there is no other.
+    const follower = following.find(({ trouble }) => trouble === null) ?? following[0];
+    if (follower === undefined) {
+      throw new ChangeError("the cluster has no follower; name a node, such as node2");
+    }
+    return [follower.number];
+  }
+  if (numbers.includes(target)) return [target];
+  const names = numbers.map(nodeName).join(", ");
+  throw new ChangeError(`${nodeName(target)} is unknown; expected one of ${names}`);
+}

@@ -1,0 +1,68 @@
+/** The state of a cluster as seen from outside, at one moment. */
+import type { Mark } from "../local/control/words.ts";
+import { type NodeStatus, statusAt } from "../local/members/status.ts";
+import { checkHealth } from "../local/node.ts";
+
+export type ObservedNode = {
+  readonly number: number;
+  /** The node's URL for clients. */
+  readonly url: string;
+  readonly process: "runs" | "paused" | "down";
+  /** `null`: the node does not answer. */
+  readonly status: NodeStatus | null;
+  /** Why the node does not serve; `null`: it serves. */
+  readonly trouble: string | null;
+  /** Faults on the node. */
+  readonly marks: readonly Mark[];
+};
+
+export type Observation = {
+  /** Ascending by number. */
+  readonly nodes: readonly ObservedNode[];
+  /** Number of the newest block; `null`: the chain does not answer. */
+  readonly head: number | null;
+};
+
+export const agentlessMark: Mark = { text: "no guest agent", hampers: true };
+export const cutOffMark: Mark = { text: "cut off", hampers: true };
+
+/** The timeout of the second request to a node that missed the first. */
+const secondTimeoutMs = 5_000;
+
+/**
+ * A running node counts as unreachable only after it has missed two requests. A paused node accepts connections but
+ * never answers, so it is not asked.
+ */
+export async function observeNode(
+  seen: Omit<ObservedNode, "status" | "trouble">,
+): Promise<ObservedNode> {
+  if (seen.process !== "runs") return { ...seen, status: null, trouble: seen.process };
+  const { url } = seen;
+  const [status, { trouble }] = await Promise.all([
+    statusAt(url).then((first) => first ?? statusAt(url, secondTimeoutMs)),
+    checkHealth(url).then((first) => (first.responded ? first : checkHealth(url, secondTimeoutMs))),
+  ]);
+  return { ...seen, status, trouble };
+}
+
+/** Whether a fault on the node may keep it from serving. */
+export function isHampered({ marks }: ObservedNode): boolean {
+  return marks.some(({ hampers }) => hampers);
+}
+
+/** The leader of the newest term, by its own account; `null`: nobody leads. */
+export function leaderIn(nodes: readonly ObservedNode[]): ObservedNode | null {
+  const leading = nodes.filter(({ status }) => status?.role === "leader");
+  return leading.sort((a, b) => (b.status?.term ?? 0) - (a.status?.term ?? 0))[0] ?? null;
+}
+
+export function numbersThat(
+  process: ObservedNode["process"],
+  { nodes }: Observation,
+): readonly number[] {
+  return nodes.filter((node) => node.process === process).map(({ number }) => number);
+}
+
+export function numbersThatServe({ nodes }: Observation): readonly number[] {
+  return nodes.filter(({ trouble }) => trouble === null).map(({ number }) => number);
+}

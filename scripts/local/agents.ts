@@ -1,0 +1,50 @@
+/** The guest-agent simulator. Each node has a socket, and all belong to one app. */
+import { connect, type NetConnectOpts } from "node:net";
+import { compileCacheEnvironment } from "../lib/compileCache.ts";
+import type { Service } from "../lib/supervisor.ts";
+import { guestSocket, type Layout } from "../target/layout.ts";
+import { host } from "../target/ports.ts";
+import type { Programs } from "./programs.ts";
+
+type Agents = {
+  /** The starter's name for the process that serves them. */
+  readonly service: string;
+  readonly socketDir: string;
+  readonly nodes: readonly string[];
+  /** Port that serves the collateral for all of their quotes; null: another process does that. */
+  readonly pccsPort: number | null;
+};
+
+/** An instance follows from its node's name, so it stays the same whichever process serves it. */
+export function agentsService(programs: Programs, layout: Layout, agents: Agents): Service {
+  const { service, socketDir, nodes, pccsPort } = agents;
+  const args = [programs.simulatorMain, "--socket-dir", socketDir];
+  args.push(...nodes.flatMap((name) => ["--instance", name]));
+  if (pccsPort !== null) args.push("--pccs-port", String(pccsPort), "--pccs-host", host);
+  const logFile = layout.log(service);
+  return {
+    name: service,
+    command: { program: programs.node, args, env: compileCacheEnvironment, logFile },
+    restartCode: null,
+  };
+}
+
+/** Whether every instance listens, and the PCCS if there is one. */
+export async function agentsListen(agents: Omit<Agents, "service">): Promise<boolean> {
+  const { socketDir, nodes, pccsPort } = agents;
+  const wanted: NetConnectOpts[] = nodes.map((name) => ({ path: guestSocket(socketDir, name) }));
+  if (pccsPort !== null) wanted.push({ host, port: pccsPort });
+  const listening = await Promise.all(wanted.map(accepts));
+  return listening.every((listens) => listens);
+}
+
+function accepts(where: NetConnectOpts): Promise<boolean> {
+  return new Promise((resolve) => {
+    const socket = connect(where);
+    socket.once("connect", () => {
+      socket.destroy();
+      resolve(true);
+    });
+    socket.once("error", () => resolve(false));
+  });
+}

@@ -1,0 +1,58 @@
+/**
+ * The set-up as a program of its own, for a cluster whose parts are containers. Writes the
+ * contract's address into a file that the nodes read as environment (`node --env-file`).
+ *
+ * Environment: RPC_URL; AGENTS, comma-separated `name=endpoint`; CONTRACT_FILE.
+ * Exit codes: 0 when the chain is ready, 1 when it cannot be, 2 when configured wrongly.
+ */
+import { z } from "zod";
+import { rpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { findContracts } from "../../contracts/contracts.ts";
+import { say } from "../../lib/terminal.ts";
+import { readContractFile, writeContractFile } from "./contractFile.ts";
+import { setUp } from "./setup.ts";
+
+const timeoutMs = 60_000;
+const misconfigured = 2;
+
+const agents = z
+  .string()
+  .transform((text) => text.split(",").map((pair) => pair.split("=", 2)))
+  .pipe(z.array(z.tuple([z.string().min(1), z.string().min(1)])).min(1));
+const environmentSchema = z.object({
+  RPC_URL: z.url({ protocol: /^https?$/ }),
+  AGENTS: agents,
+  CONTRACT_FILE: z.string().min(1),
+});
+
+process.exitCode = await main();
+
+async function main(): Promise<number> {
+  const environment = environmentSchema.safeParse(process.env);
+  if (!environment.success) {
+    for (const { path, message } of environment.error.issues) say(`${path.join(".")}: ${message}`);
+    return misconfigured;
+  }
+  const { RPC_URL: rpcUrl, AGENTS: pairs, CONTRACT_FILE: contractFile } = environment.data;
+  try {
+    const contract = readContractFile(contractFile);
+    const deployment = await setUp({
+      rpcUrl,
+      agents: pairs.map(([name, endpoint]) => ({ name, endpoint })),
+      contract,
+      timeoutMs,
+    });
+    if (deployment.deployed) await writeContractFile(contractFile, deployment.contract);
+    const what = deployment.deployed ? "deployed" : "found";
+    say(`contract ${deployment.contract} ${what} on chain ${deployment.chainId}`);
+    const rpc = rpcEndpoint(rpcUrl, 0, timeoutMs);
+    const { jobBook, deploymentBook, governance } = await findContracts(rpc, deployment.contract);
+    say(`job book ${jobBook}`);
+    say(`deployment book ${deploymentBook}`);
+    say(`governance ${governance}`);
+    return 0;
+  } catch (error) {
+    say(error instanceof Error ? error.message : String(error));
+    return 1;
+  }
+}

@@ -1,0 +1,60 @@
+/**
+ * Chooses the unused tokens that new nodes get. A member is known by the name of its token, which cannot be changed.
+ * So a node gets a token with another name only if the operator cannot mint one.
+ */
+import { tokenNameFinder } from "../../../node/src/chain/contract/tokenNames.ts";
+import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { membershipReader } from "../../contracts/membership.ts";
+import { hexAnswer } from "../../contracts/outbox.ts";
+
+export type SpareTokenRequest = {
+  readonly rpc: Endpoint;
+  readonly contract: string;
+  /** The account that holds the tokens. */
+  readonly operator: string;
+  /** The names of the new nodes. */
+  readonly names: readonly string[];
+};
+
+/** Only the newest unused tokens are considered: there may be thousands. */
+const consideredMax = 64;
+const searchLimits = { pauseMs: 0, scanRequestsMax: 10 };
+const searchMsMax = 10_000;
+
+/** @returns the token for each name. A node whose name is missing needs a new token. */
+export async function chooseSpareTokens(
+  request: SpareTokenRequest,
+): Promise<ReadonlyMap<string, bigint>> {
+  const { rpc, contract, operator, names } = request;
+  const reader = membershipReader(rpc, contract);
+  const spare = await reader.spareTokens(operator, consideredMax);
+  if (spare.length === 0) return new Map();
+  const minted = await readNames(request, spare);
+  const chosen = new Map<string, bigint>();
+  for (const name of names) {
+    const tokenId = spare.find((id) => minted.get(id) === name);
+    if (tokenId !== undefined) chosen.set(name, tokenId);
+  }
+  if ((await reader.owner()) === operator) return chosen;
+  const others = spare.filter((id) => ![...chosen.values()].includes(id));
+  for (const name of names.filter((one) => !chosen.has(one))) {
+    const tokenId = others.pop();
+    if (tokenId !== undefined) chosen.set(name, tokenId);
+  }
+  return chosen;
+}
+
+async function readNames(
+  { rpc, contract }: SpareTokenRequest,
+  tokenIds: readonly bigint[],
+): Promise<ReadonlyMap<bigint, string>> {
+  const names = new Map<bigint, string>();
+  const find = tokenNameFinder(rpc, contract, searchLimits);
+  await find({
+    tokenIds,
+    newestBlock: await hexAnswer(rpc, "eth_blockNumber", []),
+    onName: (tokenId, name) => names.set(tokenId, name),
+    signal: AbortSignal.timeout(searchMsMax),
+  });
+  return names;
+}

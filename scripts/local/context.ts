@@ -1,0 +1,159 @@
+/** The context of all steps of one start, made once everything checkable has been checked. */
+import { rm } from "node:fs/promises";
+import { makeFolder } from "../../node/src/folder.ts";
+import { StorageError } from "../../node/src/storage/faults.ts";
+import { lockDirectory } from "../../node/src/storage/lock.ts";
+import type { Command } from "../lib/child.ts";
+import { reasonOf, StartError } from "../lib/failure.ts";
+import { identityOf } from "../lib/identity.ts";
+import { createSupervisor, type Supervisor } from "../lib/supervisor.ts";
+import {
+  createDirectories,
+  type Layout,
+  layoutOf,
+  makeSocketDir,
+  removeData,
+  removeFarSockets,
+} from "../target/layout.ts";
+import { portsInUse, portsOf, requireFree } from "../target/ports.ts";
+import { type ClusterRecord, numbersIn, readRecord, writeRecord } from "../target/record.ts";
+import { repairChainState } from "./chain/chainState.ts";
+import type { Levers } from "./control/faults.ts";
+import { planCluster, requireStopped, type Wishes } from "./plan.ts";
+import { findPrograms, type Programs } from "./programs.ts";
+
+export type ClusterOptions = Wishes & {
+  readonly dataDir: string;
+  /** Empties the data directory first. */
+  readonly fresh?: boolean;
+  /** Protocol settings for the nodes' environment, which replace their defaults. */
+  readonly nodeEnvironment?: Readonly<Record<string, string>>;
+  /** Changes how a node's process is started: proxies in its path, a preload. */
+  readonly adaptNode?: AdaptNode;
+  /** Faults that can be caused by hand, if `adaptNode` has put the means into the nodes' path. */
+  readonly levers?: Levers | undefined;
+  /** Path of an anvil to use instead of the one from npm. */
+  readonly anvil?: string | undefined;
+  /** Gets lines for people: progress, and processes that ended by themselves. */
+  readonly report?: (line: string) => void;
+};
+
+/** @param number the node's number: 1 for node1 */
+export type AdaptNode = (number: number, command: Command) => Command;
+
+export type Context = {
+  readonly layout: Layout;
+  readonly programs: Programs;
+  readonly nodeEnvironment: Readonly<Record<string, string>>;
+  readonly adaptNode: AdaptNode;
+  /** `null`: nothing is in the nodes' path. */
+  readonly levers: Levers | null;
+  readonly supervisor: Supervisor;
+  readonly report: (line: string) => void;
+  record(): ClusterRecord;
+  /** Merges the change into the record and writes it. Writes are carried out in order. */
+  update(change: Partial<ClusterRecord>): Promise<void>;
+  /** Frees the data directory for the next start. */
+  release(): void;
+};
+
+/**
+ * Locks the data directory, checks everything, and creates what is missing. Starts nothing. If it
+ * refuses the start, it leaves nothing behind.
+ *
+ * @throws StartError
+ */
+export async function prepare(options: ClusterOptions): Promise<Context> {
+  const layout = layoutOf(options.dataDir);
+  const programs = await findPrograms(options.anvil);
+  requireStopped(heldIn(layout, options), layout);
+  const [made] = await makeFolder(layout.dataDir);
+  const release = claim(layout);
+  try {
+    return { ...(await furnish(options, layout)), programs, release };
+  } catch (error) {
+    if (made !== undefined) await rm(made, { recursive: true });
+    release();
+    throw error;
+  }
+}
+
+/**
+ * The record tells which processes run. But two starts at the same moment would both find none, and
+ * take each other's check of the ports for another program.
+ */
+function claim(layout: Layout): () => void {
+  try {
+    return lockDirectory(layout.dataDir).release;
+  } catch (error) {
+    if (error instanceof StorageError) throw new StartError(error.message, { cause: error });
+    throw error;
+  }
+}
+
+async function furnish(
+  options: ClusterOptions,
+  layout: Layout,
+): Promise<Omit<Context, "programs" | "release">> {
+  const { fresh = false, report = () => undefined, nodeEnvironment = {} } = options;
+  const { adaptNode = (_, command) => command, levers = null } = options;
+  const held = heldIn(layout, options);
+  requireStopped(held, layout);
+  // A user who starts over wants other data, and finds the cluster at the same ports.
+  const { basePort = fresh ? held?.basePort : undefined } = options;
+  const plan = planCluster({ ...options, basePort }, fresh ? null : held, layout);
+  const ports = portsOf(plan.basePort, numbersIn(plan));
+  await requireFree(portsInUse(ports), "stop what listens there, or choose another --base-port");
+  if (fresh) removeData(layout);
+
+  // A start that was killed has left its sockets.
+  if (held !== null) removeFarSockets(held.socketDir);
+  await createDirectories(layout);
+  const repaired = repairChainState(layout.chainState);
+  if (repaired !== null) report(`chain: ${repaired}`);
+  const socketDir = await makeSocketDir(layout);
+  const self = identityOf(process.pid);
+  const supervisedBy = self === null ? null : { name: "starter", ...self };
+  const { record, update } = await keepRecord(layout, {
+    ...plan,
+    socketDir,
+    supervisor: supervisedBy,
+  });
+  const supervisor = createSupervisor({
+    changed: () => {
+      update({ processes: supervisor.processes() }).catch((error: unknown) =>
+        report(`cannot write ${layout.record}: ${reasonOf(error)}`),
+      );
+    },
+    report,
+  });
+  return { layout, supervisor, record, update, nodeEnvironment, adaptNode, levers, report };
+}
+
+async function keepRecord(
+  layout: Layout,
+  first: ClusterRecord,
+): Promise<Pick<Context, "record" | "update">> {
+  let current = first;
+  await writeRecord(layout.record, current);
+  let writing = Promise.resolve();
+  return {
+    record: () => current,
+    update(change) {
+      current = { ...current, ...change };
+      // After a failed write, the next one still happens. It contains everything that this one did.
+      writing = writing.catch(() => undefined).then(() => writeRecord(layout.record, current));
+      return writing;
+    },
+  };
+}
+
+/** `--fresh` discards the record, even a damaged one, but not processes that it says still run. */
+function heldIn({ record }: Layout, { fresh = false }: ClusterOptions): ClusterRecord | null {
+  try {
+    return readRecord(record);
+  } catch (error) {
+    if (fresh && error instanceof StartError) return null;
+    throw error;
+  }
+}

@@ -1,0 +1,66 @@
+/** Reads over HTTP what nodes report of themselves and each other, for changes of members. */
+import { z } from "zod";
+import { get } from "../../lib/get.ts";
+
+const defaultTimeoutMs = 1_000;
+
+const statusSchema = z.object({
+  /** `slot`: its slot on the contract; `null`: it is no member. */
+  node: z.object({ slot: z.number().nullable() }),
+  role: z.enum(["leader", "follower", "recovering", "pending", "unregistered"]),
+  /** Like all numbers here, `null` while the node does not know it yet. */
+  term: z.number().nullable(),
+  mandate: z.number().nullable(),
+  /** The present leader; `null`: there is none. */
+  leader: z.object({ endpoint: z.string(), mandate: z.number() }).nullable(),
+  commitIndex: z.number().nullable(),
+  waitingFor: z.string().optional(),
+});
+const logSchema = z.object({
+  entries: z.array(z.object({ term: z.number(), kind: z.string() })),
+});
+const rowsSchema = z.array(z.object({ wallet: z.string(), lagEntries: z.number().nullable() }));
+
+export type NodeStatus = Readonly<z.infer<typeof statusSchema>>;
+
+/** @returns `null` if the node does not answer */
+export async function statusAt(url: string, timeoutMs?: number): Promise<NodeStatus | null> {
+  return statusSchema.safeParse(await answerOf(`${url}/status`, timeoutMs)).data ?? null;
+}
+
+/**
+ * How many entries a member or a pending node lacks, by the knowledge of the node at `url`.
+ *
+ * @param wallet lower case
+ * @returns `null` if it does not know
+ */
+export async function lagAt(url: string, wallet: string): Promise<number | null> {
+  const rows = rowsSchema.safeParse(await answerOf(`${url}/members`)).data ?? [];
+  return rows.find((row) => row.wallet.toLowerCase() === wallet)?.lagEntries ?? null;
+}
+
+/**
+ * Whether the node at `url` holds a committed entry that an active leader of `mandate`, or of a
+ * later one, appended. Only then does its log alone show, after a restart, that the roster of that
+ * mandate has replaced the ones before.
+ */
+export async function isBorneOutAt(url: string, mandate: number): Promise<boolean> {
+  const status = await statusAt(url);
+  if (status === null || status.leader === null || status.leader.mandate < mandate) return false;
+  const page = await answerOf(`${url}/log?from=${Math.max(1, status.commitIndex ?? 1)}&limit=1`);
+  const entry = logSchema.safeParse(page).data?.entries[0];
+  return entry !== undefined && entry.term === status.term && entry.kind !== "term-start";
+}
+
+/** Whether the node takes part as a member, by its own account. */
+export function isLive(status: NodeStatus | null): status is NodeStatus {
+  return status?.role === "leader" || status?.role === "follower";
+}
+
+async function answerOf(url: string, timeoutMs = defaultTimeoutMs): Promise<unknown> {
+  try {
+    return JSON.parse((await get(url, timeoutMs)).text);
+  } catch {
+    return null;
+  }
+}

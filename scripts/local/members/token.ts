@@ -1,0 +1,50 @@
+/** Checks that there is a token for the next node. If votes own the contract, they have to mint it before. */
+import { rpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import {
+  findDevelopmentGovernance,
+  governanceParts,
+  timelockOf,
+} from "../../contracts/governance.ts";
+import { membershipReader } from "../../contracts/membership.ts";
+import { openOutbox } from "../../contracts/outbox.ts";
+import { callWords, proposalOf, proposeCommand } from "../../contracts/proposal.ts";
+import { mintingFor } from "../../contracts/tokens.ts";
+import { ChangeError } from "../../lib/failure.ts";
+import type { Context } from "../context.ts";
+import { nodeName, rpcUrlOf } from "../node.ts";
+import { whereText } from "../plan.ts";
+
+const callTimeoutMs = 5_000;
+
+/** @throws ChangeError with the command that proposes it */
+export async function requireToken({ record, layout }: Context): Promise<void> {
+  const { basePort, deployment, lastNumber } = record();
+  if (deployment === null) throw new ChangeError("there is no contract yet: the cluster starts");
+  const { contract } = deployment;
+  const rpc = rpcEndpoint(rpcUrlOf(basePort), 0, callTimeoutMs);
+  const [{ from: operator }, reader] = [await openOutbox(rpc), membershipReader(rpc, contract)];
+  const owner = await reader.owner();
+  if (owner === operator || (await reader.spareTokens(operator, 1)).length > 0) return;
+
+  const name = nodeName(lastNumber + 1);
+  const data = mintingFor(operator, name);
+  const governance = await findDevelopmentGovernance(rpc, contract);
+  if (owner !== timelockOf(governance)) {
+    throw new ChangeError(
+      `${name} needs a token, which only the contract's owner can mint, ${owner}: ` +
+        `expected it to call ${contract} ${callWords(data)}`,
+    );
+  }
+  const minting = { to: contract, data };
+  const { governor } = await governanceParts(rpc, governance);
+  const proposed = await proposalOf(minting, governor, rpc);
+  const where = whereText(layout);
+  const next =
+    proposed === null
+      ? `Propose it:\n  ${proposeCommand([minting], where)}`
+      : `That is proposed. To have it done once it is voted for:\n  npx dstack-cluster governance carry ${proposed} --wait${where}`;
+  throw new ChangeError(
+    `${name} needs a token, which only votes can mint: they own the contract. ${next}\n` +
+      "Once that is voted for and carried out, run this again",
+  );
+}

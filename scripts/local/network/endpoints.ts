@@ -1,0 +1,101 @@
+/** Each node's RPC endpoint: a proxy to the chain that can change the answers. */
+
+import type { Command } from "../../lib/child.ts";
+import { host } from "../../target/ports.ts";
+import type { Mark, RpcBehaviour } from "../control/words.ts";
+import { lieAbout } from "./lies.ts";
+import { lateLogs, overDailyLimit, stillIndexing } from "./providers.ts";
+import { type RpcMode, startRpcProxy } from "./rpcProxy.ts";
+
+export type Endpoints = {
+  /** The RPC URL for that node. */
+  urlOf(number: number): string;
+  adapt(number: number, command: Command): Command;
+  /** @param nth the member that a lie is about, from 0, in their order, again and again */
+  set(number: number, behaviour: RpcBehaviour, nth?: number): void;
+  mend(): void;
+  marksOn(number: number): readonly Mark[];
+  close(): Promise<void>;
+};
+
+const slowMs = 1_500;
+const lateBlocks = 5;
+
+export const rpcWords: Readonly<Record<RpcBehaviour, string>> = {
+  true: "tells the truth",
+  away: "is away",
+  hangs: "takes calls and never answers",
+  slow: `takes ${slowMs} ms for each answer`,
+  "over-limit": "refuses all calls, as over its daily limit",
+  indexing: "refuses receipts, as while it indexes",
+  "late-logs": `has logs ${lateBlocks} blocks late`,
+  "lies-mandate": "lies about the mandate",
+  "lies-leader": "lies about the leader",
+  "lies-successor": "lies about the leader",
+  "lies-roster": "lies about the roster",
+};
+
+/**
+ * @param chainUrl known once the first node starts
+ * @param at the host name by which nodes reach it
+ */
+export async function openEndpoints(chainUrl: () => string, at = host): Promise<Endpoints> {
+  const behaviours = new Map<number, RpcBehaviour>();
+  const proxy = await startRpcProxy({
+    host: at,
+    get upstream() {
+      return chainUrl();
+    },
+  });
+
+  function set(number: number, behaviour: RpcBehaviour, nth = number): void {
+    behaviours.set(number, behaviour);
+    proxy.set(number, modeOf(behaviour, nth));
+  }
+
+  return {
+    urlOf: proxy.urlOf,
+    adapt: (number, command) => ({
+      ...command,
+      env: { ...command.env, RPC_URLS: proxy.urlOf(number) },
+    }),
+    set,
+    mend() {
+      for (const number of behaviours.keys()) set(number, "true");
+    },
+    marksOn(number) {
+      const behaviour = behaviours.get(number) ?? "true";
+      if (behaviour === "true") return [];
+      const hampers = behaviour !== "slow" && behaviour !== "late-logs";
+      return [{ text: `RPC ${rpcWords[behaviour]}`, hampers }];
+    },
+    close: () => proxy.close(),
+  };
+}
+
+function modeOf(behaviour: RpcBehaviour, nth: number): RpcMode {
+  switch (behaviour) {
+    case "true":
+    case "away":
+    case "hangs":
+      return { kind: behaviour };
+    case "slow":
+      return { kind: "slow", ms: slowMs };
+    case "over-limit":
+      return { kind: "provider", tamper: overDailyLimit };
+    case "indexing":
+      return { kind: "provider", tamper: stillIndexing };
+    case "late-logs":
+      return { kind: "provider", tamper: lateLogs(lateBlocks) };
+    case "lies-mandate":
+      return { kind: "lies", lie: lieAbout("mandate", nth) };
+    case "lies-leader":
+      return { kind: "lies", lie: lieAbout("leader", nth) };
+    case "lies-successor":
+      return { kind: "lies", lie: lieAbout("successor", nth) };
+    case "lies-roster":
+      return { kind: "lies", lie: lieAbout("roster", nth) };
+    default:
+      return behaviour satisfies never;
+  }
+}

@@ -1,0 +1,146 @@
+/** `dstack-cluster start --faults`: the means for faults in the nodes' path, and in their processes. */
+import { existsSync } from "node:fs";
+import { rm } from "node:fs/promises";
+import { join } from "node:path";
+import type { Command } from "../../lib/child.ts";
+import { signedDuration } from "../../lib/duration.ts";
+import { ChangeError, reasonOf, StartError } from "../../lib/failure.ts";
+import type { Layout } from "../../target/layout.ts";
+import { host, nodePortsOf } from "../../target/ports.ts";
+import { type ClusterRecord, readRecord } from "../../target/record.ts";
+import type { AdaptNode } from "../context.ts";
+import { cloneName, type Levers } from "../control/faults.ts";
+import type { LeverRequest } from "../control/words.ts";
+import { nodeName, rpcUrlOf } from "../node.ts";
+import { type Clocks, createClocks } from "./clocks.ts";
+import { type Endpoints, openEndpoints, rpcWords } from "./endpoints.ts";
+import { clonePeerPort, type Links, openLinks } from "./links.ts";
+import { ownersAreKnown } from "./owner.ts";
+
+export type OpenLevers = {
+  readonly adaptNode: AdaptNode;
+  readonly levers: Levers;
+  readonly onDelivery: Links["onDelivery"];
+  /** Call this once the cluster is stopped. */
+  close(): Promise<void>;
+};
+
+/** Above all ports of a cluster. */
+const cloneHttpOffset = 500;
+
+/**
+ * @param complain called if a proxy cannot listen
+ * @throws StartError if the system cannot tell which node dials
+ */
+export async function openLevers(
+  layout: Layout,
+  complain: (line: string) => void,
+): Promise<OpenLevers> {
+  if (!ownersAreKnown) throw new StartError("faults need Linux: its /proc says who dials");
+  const recordNow = () => recordIn(layout);
+  const links = await openLinks(recordNow, (number, error) =>
+    complain(`no proxy stands before ${nodeName(number)}: ${reasonOf(error)}`),
+  );
+  const endpoints = await openEndpoints(() => rpcUrlOf(recordNow().basePort));
+  const clocks = createClocks(layout.faultsDir);
+  const commands = new Map<number, Command>();
+  const parts = [links, endpoints, clocks];
+  return {
+    adaptNode(number, command) {
+      const adapted = parts.reduce((each, part) => part.adapt(number, each), command);
+      commands.set(number, adapted);
+      return adapted;
+    },
+    levers: {
+      pull: (request) => pull(request, { links, endpoints, clocks }),
+      async releaseLevers() {
+        for (const part of parts) await part.mend();
+      },
+      marksOn: (number) => parts.flatMap((part) => part.marksOn(number)),
+      clone: (number) => cloneOf(number, { layout, commands, basePort: recordNow().basePort }),
+    },
+    onDelivery: links.onDelivery,
+    async close() {
+      await Promise.all([links.close(), endpoints.close()]);
+      // Only if this process has started a node: another cluster may run there.
+      if (commands.size > 0) await rm(layout.faultsDir, { recursive: true, force: true });
+    },
+  };
+}
+
+type Parts = { readonly links: Links; readonly endpoints: Endpoints; readonly clocks: Clocks };
+
+async function pull(request: LeverRequest, { links, endpoints, clocks }: Parts): Promise<string> {
+  const names = request.numbers.map(nodeName).join(", ");
+  switch (request.kind) {
+    case "partition": {
+      const others = request.from?.map(nodeName).join(", ") ?? "the others";
+      links.change((faults) => faults.partition(request));
+      return request.oneWay
+        ? `nothing from ${names} reaches ${others}`
+        : `${names} cut off from ${others}`;
+    }
+    case "slow": {
+      const { numbers, delayMs, jitterMs = 0, bytesPerSecond = null } = request;
+      links.change((faults) => faults.slow(numbers, { delayMs, jitterMs, bytesPerSecond }));
+      return `links of ${names}: ${request.delayMs} ms slower`;
+    }
+    case "lossy":
+      links.change((faults) => faults.lossy(request.numbers, request.lossPercent / 100));
+      return `links of ${names}: ${request.lossPercent} % lost`;
+    case "reset":
+      links.reset(request.numbers);
+      return `connections of ${names} reset`;
+    case "rpc":
+      for (const number of request.numbers) endpoints.set(number, request.behaviour, request.nth);
+      return `RPC endpoint of ${names} ${rpcWords[request.behaviour]}`;
+    case "clock":
+      for (const number of request.numbers) await clocks.set(number, request.offMs);
+      return `clock of ${names} ${request.offMs === 0 ? "right" : signedDuration(request.offMs)}`;
+    default:
+      return request satisfies never;
+  }
+}
+
+/** The folder with the copy of the disk on which a clone runs. */
+export function cloneDisk(layout: Layout, number: number): string {
+  return join(layout.faultsDir, cloneName(number));
+}
+
+/** The clone's own URL. Its member's URL leads to the original. */
+export function cloneUrl({ basePort, tls }: ClusterRecord, number: number): string {
+  return `${tls ? "https" : "http"}://${host}:${cloneHttpPort(basePort, number)}`;
+}
+
+function cloneHttpPort(basePort: number, number: number): number {
+  return nodePortsOf(basePort, number).http + cloneHttpOffset;
+}
+
+type Cloning = {
+  readonly layout: Layout;
+  /** The command with which each node was last started. */
+  readonly commands: ReadonlyMap<number, Command>;
+  readonly basePort: number;
+};
+
+function cloneOf(number: number, { layout, commands, basePort }: Cloning): Command {
+  const dataDir = cloneDisk(layout, number);
+  const original = commands.get(number);
+  if (original === undefined || !existsSync(dataDir)) {
+    throw new ChangeError(`no copy of ${nodeName(number)}'s disk lies in ${dataDir}`);
+  }
+  // The clone advertises the endpoints of the original, but listens on other ports.
+  const env = {
+    ...original.env,
+    HTTP_PORT: String(cloneHttpPort(basePort, number)),
+    PEER_PORT: String(clonePeerPort(basePort, number)),
+    DATA_DIR: dataDir,
+  };
+  return { ...original, env, logFile: layout.log(cloneName(number)) };
+}
+
+function recordIn(layout: Layout): ClusterRecord {
+  const record = readRecord(layout.record);
+  if (record === null) throw new StartError(`there is no record in ${layout.dataDir}`);
+  return record;
+}

@@ -1,0 +1,128 @@
+/** One node of the cluster as a process: its environment, and whether it serves. */
+import { z } from "zod";
+import { compileCacheEnvironment } from "../lib/compileCache.ts";
+import { reasonOf } from "../lib/failure.ts";
+import { get } from "../lib/get.ts";
+import { readJson } from "../lib/readJson.ts";
+import type { Service } from "../lib/supervisor.ts";
+import { attestationRoot, guestSocket, type Layout } from "../target/layout.ts";
+import { chainPortOf, host, nodePortsOf, pccsPortOf } from "../target/ports.ts";
+import type { ClusterRecord } from "../target/record.ts";
+import type { Programs } from "./programs.ts";
+
+/** The settings from which nodes' URLs follow. */
+type ServedBy = Pick<ClusterRecord, "basePort" | "tls">;
+
+export type NodeOptions = ServedBy & {
+  readonly number: number;
+  readonly socketDir: string;
+  readonly contract: string;
+  /** Protocol settings, which replace the node's own defaults. */
+  readonly environment: Readonly<Record<string, string>>;
+};
+
+/** EX_TEMPFAIL: this boot was replaced. A new process is a new boot, and may take part. */
+export const replacedExitCode = 75;
+
+/**
+ * The young space grows only under load. With 32 MiB most objects of a call have died before it is collected, and a put
+ * costs a sixth less than with 8.
+ *
+ * V8 marks live objects in many small tasks, and Node runs all of them in one turn of the event loop: 190 ms of CPU
+ * with a million keys, and 28 without these tasks.
+ */
+const nodeFlags = ["--max-semi-space-size=32", "--no-incremental-marking-task"];
+
+/** As in the node's image: large buffers go back to the system when they are freed. */
+const mallocEnvironment = { GLIBC_TUNABLES: "glibc.malloc.mmap_threshold=262144" };
+
+const healthTimeoutMs = 2_000;
+const problemSchema = z.object({ detail: z.string() });
+
+export function nodeService(programs: Programs, layout: Layout, options: NodeOptions): Service {
+  const { number, basePort } = options;
+  const name = nodeName(number);
+  const { http, peer } = nodePortsOf(basePort, number);
+  const env = {
+    ...compileCacheEnvironment,
+    ...mallocEnvironment,
+    ...trustEnvironment(basePort, options.socketDir),
+    // Requests to a local chain are free, so nodes poll it more often.
+    CHAIN_POLL_MS: "500",
+    ...options.environment,
+    RPC_URLS: rpcUrlOf(basePort),
+    CONTRACT_ADDRESS: options.contract,
+    DSTACK_SIMULATOR_ENDPOINT: guestSocket(options.socketDir, name),
+    ENDPOINT: nodeUrl(options, number),
+    TLS: options.tls ? "attested" : "off",
+    HTTP_HOST: host,
+    HTTP_PORT: String(http),
+    PEER_ENDPOINT: `${host}:${peer}`,
+    PEER_HOST: host,
+    PEER_PORT: String(peer),
+    DATA_DIR: layout.nodeDir(name),
+  };
+  return {
+    name,
+    command: {
+      program: programs.node,
+      args: [...nodeFlags, programs.nodeMain],
+      env,
+      logFile: layout.log(name),
+    },
+    restartCode: replacedExitCode,
+    revival: `\`npx dstack-cluster fault restart ${number}\``,
+  };
+}
+
+/** The nodes trust only the simulator, and no hardware. */
+function trustEnvironment(basePort: number, socketDir: string): Readonly<Record<string, string>> {
+  return {
+    ATTESTATION_ROOT: attestationRoot(socketDir),
+    PCCS_URL: `http://${host}:${pccsPortOf(basePort)}`,
+  };
+}
+
+export function nodeName(number: number): string {
+  return `node${number}`;
+}
+
+export function nodeUrl({ basePort, tls }: ServedBy, number: number): string {
+  return `${tls ? "https" : "http"}://${host}:${nodePortsOf(basePort, number).http}`;
+}
+
+export function rpcUrlOf(basePort: number): string {
+  return `http://${host}:${chainPortOf(basePort)}`;
+}
+
+/** Whether the node is a member in good standing that hears its leader. */
+export async function serves(url: string): Promise<boolean> {
+  try {
+    return (await get(`${url}/health`, healthTimeoutMs)).status === 200;
+  } catch {
+    return false;
+  }
+}
+
+/** Why a node does not serve, for a caller that has just seen it fail. */
+export async function whyNotServing(url: string): Promise<string> {
+  return (await checkHealth(url)).trouble ?? "serves by now";
+}
+
+export type HealthCheck = {
+  readonly responded: boolean;
+  /** Why the node does not serve, in its own words if it responded; `null`: it serves. */
+  readonly trouble: string | null;
+};
+
+/** Takes the verdict and its reason from one response, so that they cannot contradict each other. */
+export async function checkHealth(url: string, timeoutMs = healthTimeoutMs): Promise<HealthCheck> {
+  try {
+    const { status, text } = await get(`${url}/health`, timeoutMs);
+    if (status === 200) return { responded: true, trouble: null };
+    const problem = readJson(text, problemSchema);
+    return { responded: true, trouble: problem.ok ? problem.value.detail : `status ${status}` };
+  } catch (error) {
+    return { responded: false, trouble: `does not answer (${reasonOf(error)})` };
+  }
+}

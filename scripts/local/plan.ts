@@ -1,0 +1,110 @@
+/** Plans a start: its options, compared with the content of the data directory. */
+import { resolve } from "node:path";
+import { StartError } from "../lib/failure.ts";
+import { isRunning } from "../lib/identity.ts";
+import { shellWord } from "../lib/shellWord.ts";
+import type { Layout } from "../target/layout.ts";
+import { firstNumbers } from "../target/ports.ts";
+import type { ClusterRecord, RecordedNode } from "../target/record.ts";
+import { nodeName } from "./node.ts";
+
+/** The user's options; `undefined` takes the value of the data directory, or else the default. */
+export type Wishes = {
+  readonly nodeCount?: number | undefined;
+  readonly basePort?: number | undefined;
+  readonly tls?: boolean | undefined;
+  /** `null`: a block per transaction, at once. */
+  readonly blockTimeSeconds?: number | null | undefined;
+  /** The nodes' `DOCKER_SOCKET`, which later starts do not remember. */
+  readonly dockerSocket?: string | undefined;
+};
+
+export const defaults = {
+  nodeCount: 3,
+  basePort: 8081,
+  tls: false,
+  blockTimeSeconds: null,
+} as const;
+
+/** The record to start from. Nothing may run on the data directory. */
+export function planCluster(
+  wishes: Wishes,
+  held: ClusterRecord | null,
+  layout: Layout,
+): Omit<ClusterRecord, "socketDir"> {
+  const basePort = wishes.basePort ?? held?.basePort ?? defaults.basePort;
+  const tls = wishes.tls ?? held?.tls ?? defaults.tls;
+  const deployed = held?.deployment ?? null;
+  const resumed = deployed === null ? null : held;
+  if (resumed !== null) requireSame(resumed, wishes, layout);
+  const nodeCount = wishes.nodeCount ?? held?.nodes.length ?? defaults.nodeCount;
+  const nodes = resumed?.nodes ?? newNodes(nodeCount);
+  const { blockTimeSeconds = held?.blockTimeSeconds ?? defaults.blockTimeSeconds } = wishes;
+  return {
+    format: 2,
+    nodes,
+    lastNumber: resumed?.lastNumber ?? nodeCount,
+    basePort,
+    tls,
+    blockTimeSeconds,
+    ...(wishes.dockerSocket && { dockerSocket: resolve(wishes.dockerSocket) }),
+    deployment: deployed,
+    supervisor: null,
+    processes: [],
+  };
+}
+
+function newNodes(count: number): readonly RecordedNode[] {
+  return firstNumbers(count).map((number) => ({ number, wallet: null, leaving: false }));
+}
+
+/** @throws StartError if something still runs on the data directory */
+export function requireStopped(held: ClusterRecord | null, layout: Layout): void {
+  if (held === null) return;
+  const { supervisor } = held;
+  if (supervisor !== null && isRunning(supervisor)) {
+    throw new StartError(
+      `a cluster runs on ${layout.dataDir} already (${supervisor.name}, pid ${supervisor.pid}); ` +
+        `${stopCommand(layout)} ends it`,
+    );
+  }
+  const leftOver = held.processes.filter(isRunning);
+  if (leftOver.length === 0) return;
+  const list = leftOver.map(({ name, pid }) => `${name} (pid ${pid})`).join(", ");
+  throw new StartError(
+    `an earlier start on ${layout.dataDir} was killed and left behind: ${list}; ` +
+      `${stopCommand(layout)} ends them`,
+  );
+}
+
+/** The command that stops the cluster on this directory. */
+export function stopCommand(layout: Layout): string {
+  return commandOn("stop", layout);
+}
+
+/** The command that starts, or resumes, a cluster on this directory. */
+export function startCommand(layout: Layout): string {
+  return commandOn("start", layout);
+}
+
+function commandOn(command: string, layout: Layout): string {
+  return `\`npx dstack-cluster ${command}${whereText(layout)}\``;
+}
+
+/** The option that commands need for this directory, with a space before; none for the default. */
+export function whereText({ dataDir }: Layout): string {
+  const isDefault = dataDir === `${process.cwd()}/.cluster`;
+  return isDefault ? "" : ` --data-dir ${shellWord(dataDir)}`;
+}
+
+/** Members are on the chain: a start does not change them. They report new addresses themselves. */
+function requireSame(held: ClusterRecord, { nodeCount }: Wishes, layout: Layout): void {
+  const count = held.nodes.length;
+  if (nodeCount === undefined || nodeCount === count) return;
+  const names = held.nodes.map(({ number }) => nodeName(number)).join(", ");
+  throw new StartError(
+    `${layout.dataDir} holds a cluster of ${count} (${names}), not of ${nodeCount}: its ` +
+      "members are on the chain; start it as it is, then `npx dstack-cluster join` and `npx dstack-cluster leave` " +
+      "change them, or use --fresh to start over",
+  );
+}

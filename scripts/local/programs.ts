@@ -1,0 +1,53 @@
+/** Finds the programs that a local cluster runs, before anything starts. */
+import { accessSync, constants } from "node:fs";
+import { fileURLToPath } from "node:url";
+import { bundleOf } from "../lib/bundles.ts";
+import { StartError } from "../lib/failure.ts";
+import { fetchedFoundryProgram } from "../lib/foundry.ts";
+
+export type Programs = {
+  /** anvil's own binary: the npm package's wrapper would leave it behind when killed. */
+  readonly anvil: string;
+  /** The Node.js that runs this, so that all processes use the same. */
+  readonly node: string;
+  readonly simulatorMain: string;
+  readonly nodeMain: string;
+};
+
+export const projectRoot = fileURLToPath(new URL("../..", import.meta.url));
+const simulatorMain = fileURLToPath(new URL("../../simulator/src/main.ts", import.meta.url));
+const nodeMain = fileURLToPath(new URL("../../node/src/main.ts", import.meta.url));
+
+/**
+ * @param anvilOverride a path to use instead of the one from npm
+ * @throws StartError that says what is missing and how to get it
+ */
+export async function findPrograms(anvilOverride: string | undefined): Promise<Programs> {
+  return {
+    anvil:
+      anvilOverride === undefined
+        ? await fetchedFoundryProgram("anvil")
+        : executable(anvilOverride, "ANVIL"),
+    node: process.execPath,
+    simulatorMain: bundleOf("simulator/src/main.ts") ?? readable(simulatorMain),
+    nodeMain: bundleOf("node/src/main.ts") ?? readable(nodeMain),
+  };
+}
+
+function executable(path: string, source: string): string {
+  try {
+    accessSync(path, constants.X_OK);
+    return path;
+  } catch {
+    throw new StartError(`${path} (from ${source}) is not a program that can be run`);
+  }
+}
+
+function readable(path: string): string {
+  try {
+    accessSync(path, constants.R_OK);
+    return path;
+  } catch {
+    throw new StartError(`${path} is missing: is this a whole checkout of the project?`);
+  }
+}

@@ -1,0 +1,282 @@
+/**
+ * The adapter's HTTP server: it carries out the earlier systems' writes, and passes reads on to a member.
+ *
+ * Safety assumes: whoever reaches the loopback of this machine may use the key, except for web pages.
+ */
+import { randomUUID } from "node:crypto";
+import { once } from "node:events";
+import type { IncomingMessage, Server } from "node:http";
+import type { Duplex } from "node:stream";
+import { createAdaptorServer } from "@hono/node-server";
+import { type Context, Hono } from "hono";
+import { cors } from "hono/cors";
+import { WebSocket, WebSocketServer } from "ws";
+import { CallError, RefusedError } from "../../../node/client/errors.ts";
+import { readBody } from "../../../node/src/http/message/body.ts";
+import { JsonError, parseSteps } from "../../../node/src/http/message/parse.ts";
+import { answerProblem, RequestError } from "../../../node/src/http/message/problem.ts";
+import { inBothCases } from "../../../node/src/http/routes/snakeCaseAnswers.ts";
+import { finish } from "../../../node/src/store/steps.ts";
+import type { Program } from "../../commands/adapter/cli.ts";
+import { UsageError } from "../../lib/command.ts";
+import { createFailover, type Failover, MemberError } from "../../lib/failover.ts";
+import { reasonOf } from "../../lib/failure.ts";
+import { earlierAnswer, isEarlierPath } from "./answers.ts";
+import { type Fields, refuse } from "./fields.ts";
+import type { Write } from "./writes.ts";
+
+export type ServerOptions = Program & {
+  readonly members: readonly string[];
+  readonly token?: string;
+  /** Origins whose pages may use it. */
+  readonly origin: readonly string[];
+  /** The key's. */
+  readonly address: string;
+  readonly writes: Readonly<Record<string, Write>>;
+  /** The key's worker asks for jobs. */
+  readonly onPoll: () => Promise<void>;
+  readonly ending: AbortSignal;
+};
+
+type Parts = ServerOptions & { readonly failover: Failover };
+
+const bodyBytesMax = 65_536;
+const answerMsMax = 10_000;
+const unsentBytesMax = 1_048_576;
+
+export function createServer(settings: ServerOptions): Server {
+  const options: Parts = { ...settings, failover: createFailover(settings.members) };
+  const app = new Hono({ strict: false });
+  app.use((context, next) => {
+    const refusal = refusalOf(options, (name) => context.req.header(name));
+    return refusal === null ? next() : refuse(403, "request.origin", refusal);
+  });
+  app.use(cors({ origin: [...options.origin], credentials: true }));
+  for (const [route, write] of Object.entries(options.writes)) {
+    const [method = "", path = ""] = route.split(" ");
+    app.on(method, path, async ({ req }) => {
+      const given = { ...req.query(), ...fieldsIn(await readBody(req.raw, bodyBytesMax)) };
+      const answer = await write(given, req.param("id") ?? "", req.header("idempotency-key"));
+      return Response.json(earlierAnswer(req.path, answer));
+    });
+  }
+  app.get("/api/v1/jobs/available", (context) => available(options, context));
+  app.get("/api/idle-compute/devices/:id", (context) => {
+    const id = context.req.param("id");
+    const address = /^0x[0-9a-f]{40}$/i.test(id) ? id : options.address;
+    return passOn(options, context, { path: `/api/idle-compute/devices/${address}` });
+  });
+  // Events have no time, so the statistics cover all of them, whatever `hours` asks for.
+  app.get("/api/v1/events/summary/stats", (context) => passOn(options, context, { search: "" }));
+  app.get("/api/v1/events", (context) => passOn(options, context, eventsFor(context)));
+  app.get("*", (context) => passOn(options, context));
+  // These change nothing.
+  app.post("/api/:what{nodes|jobs}/query", (context) => passOn(options, context));
+  // These need no signature.
+  app.post("/api/benchmarks/:what{start|stop}", (context) => passOn(options, context));
+  app.post("/api/betanet/deploy", (context) => passOn(options, context));
+  app.notFound(({ req }) => {
+    const expected = `expected a member for it, or one of ${Object.keys(options.writes).join(", ")}`;
+    return refuse(
+      404,
+      "call.unknown",
+      `the adapter does not sign ${req.method} ${req.path}: ${expected}`,
+    );
+  });
+  app.onError(problemOf);
+  const server = createAdaptorServer({ fetch: app.fetch, overrideGlobalObjects: false }) as Server;
+  const sockets = new WebSocketServer({ noServer: true, maxPayload: 1_024 });
+  // Open WebSockets would keep the process from ending.
+  options.ending.addEventListener("abort", () => {
+    server.close().closeAllConnections();
+    for (const client of sockets.clients) client.terminate();
+  });
+  return server.on("upgrade", (...given) => relay(options, sockets, ...given));
+}
+
+/**
+ * Browsers name a page's site in `Origin`, or else say in `Sec-Fetch-Site` that a page asks. Another `Host` means that
+ * somebody has pointed a name at this machine (DNS rebinding).
+ *
+ * @returns null if the request is admitted
+ */
+function refusalOf(
+  { origin: origins }: ServerOptions,
+  header: (name: string) => string | undefined,
+): string | null {
+  if (!/^(localhost|127\.0\.0\.1)(:\d+)?$/i.test(header("host") ?? "")) {
+    return "Host: expected localhost or 127.0.0.1";
+  }
+  const [origin, site = "none"] = [header("origin"), header("sec-fetch-site")];
+  const isAdmitted = origin === undefined ? site === "none" : origins.includes(origin);
+  return isAdmitted ? null : "a web page asks: expected one of the adapter's --origin";
+}
+
+/** Whole numbers that JavaScript would round stay text, as rewards in wei need. */
+function fieldsIn(body: string): Fields {
+  const numberOf = (digits: string) =>
+    /^\d+$/.test(digits) && !Number.isSafeInteger(Number(digits)) ? digits : Number(digits);
+  const given = finish(parseSteps(body || "{}", numberOf));
+  if (typeof given === "object" && given !== null && !Array.isArray(given)) return given as Fields;
+  return refuse(400, "request.invalid", "the body: expected a JSON object");
+}
+
+/** Those clients read `detail`, and only in `application/json`. */
+function problemOf(error: Error): Response {
+  if (error instanceof RequestError) {
+    const { status, body } = answerProblem(error);
+    return Response.json(JSON.parse(body), { status });
+  }
+  const isInvalid = error instanceof UsageError || error instanceof JsonError;
+  const outcome = error instanceof CallError ? error.outcome : "indefinite";
+  const own = isInvalid
+    ? { status: 400, code: "request.invalid", outcome: "definite" }
+    : { status: 502, code: "adapter.failed", outcome };
+  const problem = {
+    detail: error.message,
+    ...(error instanceof RefusedError ? error.problem : own),
+  };
+  return Response.json(problem, { status: problem.status });
+}
+
+/** The client's worker runs one program, whatever a job names. So it sees only the jobs of that program. */
+async function available(options: Parts, context: Context): Promise<Response> {
+  const worker = context.req.query("worker_address") ?? context.req.query("worker");
+  if (worker?.toLowerCase() === options.address) await options.onPoll();
+  const program = options.image ?? options.module;
+  const isWanted = ({ image, module }: Program) =>
+    program === undefined || program === (image ?? module);
+  return await passOn(options, context, { isWanted });
+}
+
+const chainFilters = ["source", "contract_address", "from_block", "to_block"];
+
+/** VeriFrame's events of jobs and workers happen in the cluster. Only a question about the chain gets its events. */
+function eventsFor({ req }: Context): Instead {
+  const { searchParams } = new URL(req.url);
+  if (!chainFilters.some((name) => searchParams.has(name))) searchParams.set("source", "cluster");
+  return { path: "/api/v1/events", search: `?${searchParams}` };
+}
+
+type Instead = {
+  readonly path?: string;
+  readonly search?: string;
+  /** Filters a list of jobs. */
+  readonly isWanted?: (job: Program) => boolean;
+};
+
+async function passOn(
+  { failover, token }: Parts,
+  { req }: Context,
+  instead: Instead = {},
+): Promise<Response> {
+  const sent = new URL(req.url);
+  const { path = sent.pathname, search = sent.search, isWanted } = instead;
+  const headers = {
+    accept: req.header("accept") ?? "*/*",
+    "content-type": "application/json",
+    ...(token !== undefined && { authorization: token }),
+    // A member that fails to answer may have carried out the write. The next one must not do so again.
+    ...(req.method === "POST" && {
+      "idempotency-key": req.header("idempotency-key") ?? randomUUID(),
+    }),
+  };
+  const asked =
+    req.method === "POST" ? { method: "POST", body: await readBody(req.raw, bodyBytesMax) } : {};
+  /** What a member that cannot serve has said. The client gets it if no other one serves. */
+  const unavailable: Response[] = [];
+
+  async function askMember(member: string, unhealthy: AbortSignal): Promise<Response> {
+    // Only the wait for the headers is limited: a stream or a file may take longer.
+    const late = new AbortController();
+    const timer = setTimeout(() => late.abort(new Error("no answer in time")), answerMsMax);
+    const signal = AbortSignal.any([late.signal, unhealthy]);
+    try {
+      const url = new URL(member).origin + path + search;
+      const response = await fetch(url, { ...asked, headers, redirect: "error", signal });
+      if (response.status !== 503) return whileHealthy(response, member, failover);
+      unavailable.push(new Response(await response.bytes(), response));
+      throw new Error("status 503");
+    } catch (cause) {
+      throw new MemberError(`${member}: ${reasonOf(cause)}`, { cause, isTemporary: false });
+    } finally {
+      clearTimeout(timer);
+    }
+  }
+
+  const response = await failover.send(askMember).catch((cause: unknown) => {
+    const last = unavailable.at(-1);
+    if (last !== undefined) return last;
+    throw new Error(`no member answers: ${reasonOf(cause)}`, { cause });
+  });
+  const { status, ok } = response;
+  const type = response.headers.get("content-type") ?? "application/octet-stream";
+  if (!type.includes("json") || !isEarlierPath(req.path)) {
+    return new Response(response.body, { status, headers: { "content-type": type } });
+  }
+  const own: unknown = await response.json();
+  const wanted = isWanted && Array.isArray(own) ? own.filter(isWanted) : own;
+  return Response.json(ok ? earlierAnswer(req.path, wanted) : own, { status });
+}
+
+/** Breaks a stream of events off when its member becomes unhealthy, so that the client reconnects. */
+function whileHealthy(response: Response, member: string, failover: Failover): Response {
+  const isStream = response.headers.get("content-type")?.startsWith("text/event-stream");
+  if (response.body === null || isStream !== true) return response;
+  const { signal, stop } = failover.watch(member);
+  const { readable, writable } = new TransformStream();
+  void response.body.pipeTo(writable, { signal }).then(stop, stop);
+  return new Response(readable, response);
+}
+
+/** Passes a member's WebSocket on, until that member becomes unhealthy. */
+function relay(
+  options: Parts,
+  sockets: WebSocketServer,
+  request: IncomingMessage,
+  socket: Duplex,
+  head: Buffer,
+): void {
+  const { failover, token } = options;
+  const { url = "" } = request;
+  const end = (status: string) => socket.end(`HTTP/1.1 ${status}\r\nconnection: close\r\n\r\n`);
+  socket.on("error", () => socket.destroy());
+  const refusal = refusalOf(options, (name) => request.headers[name]?.toString());
+  if (refusal !== null || !/^\/[^#]*$/.test(url)) return void end("403 Forbidden");
+  const headers = token === undefined ? {} : { authorization: token };
+  const gone = new AbortController();
+  socket.once("close", () => gone.abort());
+
+  async function join(member: string, signal: AbortSignal): Promise<void> {
+    const place = new URL(member).origin + url;
+    const source = new WebSocket(place, { headers, handshakeTimeout: answerMsMax });
+    source.on("error", () => source.terminate());
+    // Its first message may come together with the handshake, so this cannot wait for the promise.
+    source.once("open", () => {
+      const health = failover.watch(member);
+      health.signal.addEventListener("abort", () => source.terminate());
+      source.once("close", health.stop);
+      socket.once("close", () => source.terminate());
+      sockets.handleUpgrade(request, socket, head, (client) => passMessages(source, client));
+    });
+    await once(source, "open", { signal }).catch((cause: unknown) => {
+      source.terminate();
+      throw new MemberError(`${member}: ${reasonOf(cause)}`, { cause, isTemporary: false });
+    });
+  }
+
+  failover.send(join, { signal: gone.signal }).catch(() => end("502 Bad Gateway"));
+}
+
+function passMessages(source: WebSocket, client: WebSocket): void {
+  client.on("error", () => client.terminate());
+  source.once("close", () => client.close());
+  source.on("message", (data) => {
+    try {
+      client.send(JSON.stringify(inBothCases(JSON.parse(String(data)))));
+      if (client.bufferedAmount > unsentBytesMax) client.terminate();
+    } catch {
+      client.terminate();
+    }
+  });
+}

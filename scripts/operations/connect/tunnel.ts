@@ -1,0 +1,225 @@
+/**
+ * Carries the bytes of local connections to members, over TLS with a key that was verified.
+ *
+ * Safety assumes: whoever reaches the loopback of this machine may speak for its programs.
+ * Liveness assumes: one member that was verified can be reached, and is healthy.
+ */
+import { once } from "node:events";
+import { request } from "node:http";
+import { createServer, type Server, type Socket } from "node:net";
+import { setTimeout as pause } from "node:timers/promises";
+import { answerTo, bodyOf } from "../../../node/src/runtime/calls/answerTo.ts";
+import { reasonOf } from "../../lib/failure.ts";
+import { healthMsMax, readHealth } from "../../lib/health.ts";
+import { OtherKeyError, speakTo } from "../../lib/speakTo.ts";
+import { complain } from "../../lib/terminal.ts";
+import { host } from "../../target/ports.ts";
+import type { Identity } from "./identity.ts";
+import { createRotation } from "./rotation.ts";
+
+export type Member = {
+  /** An https URL. */
+  readonly endpoint: string;
+  /** Hash of its TLS key, as curl takes it. */
+  readonly pin: string;
+};
+
+export type Trusted = {
+  readonly members: readonly Member[];
+  /** Maximum time until the members are verified again. */
+  readonly againMs: number;
+};
+
+export type HealthChecks = {
+  /** Pause between two rounds. */
+  readonly everyMs: number;
+  /** Gets a sentence when a member is left out or taken back. */
+  readonly report: (sentence: string) => void;
+};
+
+const healthBytesMax = 65_536;
+/** Limit for a connection and its handshake, before the next member is tried. */
+const reachMs = 3_000;
+/** The longest timer that Node.js allows. */
+const timerMsMax = 2 ** 31 - 1;
+/** The first bytes of HTTP/2 clients (RFC 9113 §3.4). No HTTP/1.1 request begins like this. */
+const preface = "PRI";
+
+/**
+ * @param identity called for each connection; null: no client certificate
+ * @param look verifies the members again; if it fails, those trusted before still are
+ * @param health null: connections go to the members whatever their health
+ * @throws Error if the port is taken
+ */
+export async function openTunnel(
+  port: number,
+  first: Trusted,
+  look: (before: readonly Member[]) => Promise<Trusted>,
+  identity: () => Identity | null = () => null,
+  health: HealthChecks | null = null,
+): Promise<Server> {
+  const open = new Map<Socket, Member>();
+  const rotation = createRotation((sentence) => health?.report(sentence));
+  /** The last unexpected key of each member. Each is verified once. */
+  const otherKeys = new Map<string, string>();
+  let { members, againMs } = first;
+  let turn = 0;
+  let looking: Promise<void> | null = null;
+  let timer = setTimeout(lookAgain, againMs).unref();
+
+  /** All who wait share one look. */
+  function lookAgain(): Promise<void> {
+    looking ??= look(members)
+      .then(trust, (error: unknown) => complain(`not verified again: ${reasonOf(error)}`))
+      .finally(() => {
+        looking = null;
+        clearTimeout(timer);
+        timer = setTimeout(lookAgain, againMs).unref();
+      });
+    return looking;
+  }
+
+  function trust(found: Trusted): void {
+    ({ members, againMs } = found);
+    for (const [socket, { pin }] of open) if (!isTrusted(pin)) socket.destroy();
+  }
+
+  function isTrusted(pin: string): boolean {
+    return members.some((member) => member.pin === pin);
+  }
+
+  async function checkMembers(): Promise<void> {
+    const speaker = identity();
+    const checks = members.map(async (member) => {
+      const reason = await checkPinned(member, speaker).catch((error: unknown) => {
+        if (!(error instanceof OtherKeyError)) return reasonOf((error as Error).cause ?? error);
+        // A look that is under way may have seen the old key.
+        if (looking === null && otherKeys.get(member.endpoint) !== error.message) {
+          otherKeys.set(member.endpoint, error.message);
+          void lookAgain();
+        }
+        return "it has another TLS key, which is not verified yet";
+      });
+      return [member.endpoint, reason] as const;
+    });
+    const ended = rotation.update(new Map(await Promise.all(checks)));
+    // Their clients reconnect, and get a healthy member.
+    for (const [socket, { endpoint }] of open) if (ended.includes(endpoint)) socket.destroy();
+  }
+
+  async function keepChecking(everyMs: number): Promise<void> {
+    for (;;) {
+      await pause(everyMs, undefined, { ref: false });
+      if (!server.listening) return;
+      await checkMembers();
+    }
+  }
+
+  /** The healthy members, from another one each time; then those that are left out. */
+  function nextOrder(): readonly Member[] {
+    const leftOut = members.filter(({ endpoint }) => rotation.isLeftOut(endpoint));
+    const healthy = members.filter((member) => !leftOut.includes(member));
+    turn = (turn + 1) % Math.max(1, healthy.length);
+    return [...healthy.slice(turn), ...healthy.slice(0, turn), ...leftOut];
+  }
+
+  /** @returns null: no trusted member answers */
+  async function reach(protocol: string): Promise<Socket | null> {
+    const speaker = identity();
+    for (const { endpoint, pin } of nextOrder()) {
+      try {
+        const signal = AbortSignal.timeout(reachMs);
+        const whom = { pin, protocol, signal, secureContext: speaker?.secureContext };
+        const socket = await speakTo(new URL(endpoint), whom);
+        if (speaker !== null) endWith(speaker, socket);
+        open.set(socket, { endpoint, pin });
+        socket.once("close", () => open.delete(socket));
+        if (isTrusted(pin)) return socket;
+        socket.destroy();
+      } catch (error) {
+        // The member has restarted. The others serve meanwhile.
+        if (error instanceof OtherKeyError) void lookAgain();
+      }
+    }
+    return null;
+  }
+
+  async function lead(client: Socket, greeting: Buffer): Promise<void> {
+    const protocol = greeting.toString("latin1", 0, preface.length) === preface ? "h2" : "http/1.1";
+    const member = (await reach(protocol)) ?? (await lookAgain().then(() => reach(protocol)));
+    if (member === null || client.destroyed) {
+      client.destroy();
+      member?.destroy();
+      return;
+    }
+    client.unshift(greeting);
+    join(client, member);
+    join(member, client);
+  }
+
+  const server = createServer({ noDelay: true }, (client) => {
+    client.on("error", () => client.destroy());
+    client.once("data", (greeting) => {
+      client.pause();
+      void lead(client, greeting);
+    });
+  });
+  if (health !== null) await checkMembers();
+  await listen(server, port);
+  if (health !== null) void keepChecking(health.everyMs);
+  return server;
+}
+
+/**
+ * Checks a member's health over a connection like those of clients.
+ *
+ * @returns why it is unhealthy; null if it is healthy
+ * @throws OtherKeyError; Error if it cannot be reached
+ */
+async function checkPinned(
+  { endpoint, pin }: Member,
+  speaker: Identity | null,
+): Promise<string | null> {
+  const url = new URL(endpoint);
+  const signal = AbortSignal.timeout(healthMsMax);
+  let socket: Socket | undefined;
+  try {
+    socket = await speakTo(url, { pin, signal, secureContext: speaker?.secureContext });
+    const options = { path: "/health", headers: { host: url.host }, signal };
+    const response = await answerTo(request({ ...options, createConnection: () => socket }).end());
+    const text = (await bodyOf(response, healthBytesMax)).toString("utf8");
+    return readHealth({ status: response.statusCode ?? 0, text });
+  } catch (error) {
+    if (signal.aborted) return `no answer in ${healthMsMax} ms`;
+    throw error;
+  } finally {
+    socket?.destroy();
+  }
+}
+
+/** Members refuse an expired certificate. The client reconnects with the next one. */
+function endWith({ endsMs }: Identity, socket: Socket): void {
+  const leftMs = endsMs - Date.now();
+  if (leftMs <= 0) return;
+  const timer = setTimeout(() => socket.destroy(), Math.min(leftMs, timerMsMax)).unref();
+  socket.once("close", () => clearTimeout(timer));
+}
+
+/** Listens on the loopback alone. @throws Error if the port is taken */
+export async function listen(server: Server, port: number): Promise<void> {
+  server.listen(port, host);
+  await once(server, "listening").catch((error: NodeJS.ErrnoException) => {
+    const isTaken = error.code === "EADDRINUSE";
+    const reason = isTaken ? "it is in use; expected another --port" : reasonOf(error);
+    throw new Error(`${host}:${port}: ${reason}`, { cause: error });
+  });
+}
+
+/** Copies bytes in one direction. */
+export function join(from: Socket, to: Socket): void {
+  from.setNoDelay();
+  from.pipe(to);
+  from.on("error", () => from.destroy());
+  // The last bytes may still be on their way.
+  from.once("close", () => to.destroySoon());
+}

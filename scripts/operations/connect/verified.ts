@@ -1,0 +1,54 @@
+/** `connect` to any cluster: leads to the members that pass `verify`. */
+
+import type { ConnectOptions } from "../../commands/connect/cli.ts";
+import { judge } from "../../commands/verify/main.ts";
+import { complain } from "../../lib/terminal.ts";
+import { isAccepted, type Report, refusalOf, summaryOf } from "../verify/report.ts";
+import { mayPassSoon } from "../verify/verify.ts";
+import { identityIn } from "./identity.ts";
+import { type Member, openTunnel, type Trusted } from "./tunnel.ts";
+
+/** Time between two checks. Members judge one another equally often. */
+const againMs = 300_000;
+/** Used while a member does not pass, as during a restart. */
+const soonMs = 30_000;
+const healthEveryMs = 1_000;
+
+/** @returns a sentence about the members that pass */
+export async function connectToVerified({
+  port,
+  identity: files,
+  ...options
+}: ConnectOptions): Promise<string> {
+  const identity = files === null ? () => null : identityIn(files);
+  const report = await judge(options);
+  let summary = summaryOf(report);
+  if (!isAccepted(report)) throw new Error(refusalOf(report));
+  const first = trustedIn(report, []);
+  if (first.members.length === 0) {
+    throw new Error("no member has a TLS key of its enclave: expected nodes with TLS=attested");
+  }
+  const look = async (before: readonly Member[]) => {
+    const next = await judge(options);
+    if (summaryOf(next) !== summary) complain(summaryOf(next));
+    summary = summaryOf(next);
+    return trustedIn(next, before);
+  };
+  await openTunnel(port, first, look, identity, { everyMs: healthEveryMs, report: complain });
+  return summary;
+}
+
+/** @param before the members trusted until now */
+function trustedIn({ verdict }: Report, before: readonly Member[]): Trusted {
+  const { members, logs } = verdict;
+  const trusted = members.flatMap((member) => {
+    const { endpoint, pin } = member;
+    if (pin !== null) return [{ endpoint, pin }];
+    // While a leader is replaced, members may disagree about it. Their enclaves are still the same.
+    return mayPassSoon(member) ? before.filter((known) => known.endpoint === endpoint) : [];
+  });
+  return {
+    members: logs.forks.length === 0 ? trusted : [],
+    againMs: members.every(({ passes }) => passes) ? againMs : soonMs,
+  };
+}

@@ -1,0 +1,126 @@
+/** Decides what to deploy, from earlier decisions and the present options. */
+
+import type { DeployOptions } from "../../commands/deploy/cli.ts";
+import { UsageError } from "../../lib/command.ts";
+import { type ClusterValues, problemsIn } from "../release/appCompose.ts";
+import { readFurtherServices } from "../release/furtherServices.ts";
+import type { Address, Bytes32, Deployment } from "./deployment.ts";
+
+const memberCount = 3;
+
+/** @throws UsageError naming what is missing or not possible */
+export function chooseDeployment(
+  before: Deployment | null,
+  options: DeployOptions,
+  chainId: number,
+): Deployment {
+  if (before !== null && before.chainId !== chainId) {
+    throw new UsageError(
+      `--rpc leads to chain ${chainId}, and ${options.dir} is of chain ${before.chainId}`,
+    );
+  }
+  const isSame = options.contract === undefined || options.contract === before?.contract;
+  return {
+    chainId,
+    kms: options.kms ?? before?.kms ?? missing("--kms, dstack's KMS contract"),
+    contract: options.contract ?? before?.contract ?? null,
+    ...(options.contract === undefined && before?.creation ? { creation: before.creation } : {}),
+    release: options.release ?? before?.release ?? missing("--release, what the nodes run"),
+    values: valuesOf({ ...before?.values, ...options.values }),
+    ...furtherServicesOf(before, options),
+    gateway: gatewayOf(before, options),
+    devices: devicesOf(before?.devices ?? [], options),
+    osImages: union(before?.osImages ?? [], options.osImage),
+    composeHashes: union(before?.composeHashes ?? [], options.composeHash),
+    members: membersOf(before?.members ?? {}, options),
+    instances: before?.instances ?? {},
+    jobBook: options.jobBook || (before?.jobBook ?? false),
+    founder: founderOf(before?.founder ?? null, options),
+    contracts: isSame ? (before?.contracts ?? {}) : {},
+    lost: union(before?.lost ?? [], walletsOf(before?.members ?? {}, options.remove)),
+  };
+}
+
+export function union<Entry>(some: readonly Entry[], others: readonly Entry[]): Entry[] {
+  return [...new Set([...some, ...others])];
+}
+
+function valuesOf(values: ClusterValues): Deployment["values"] {
+  if ("CONTRACT_ADDRESS" in values) {
+    throw new UsageError("CONTRACT_ADDRESS follows from the deployment; expected --contract");
+  }
+  // Any valid address will do here: the contract's own comes later.
+  const problems = problemsIn({ ...values, CONTRACT_ADDRESS: `0x${"11".repeat(20)}` });
+  if (problems.length > 0) throw new UsageError(problems.join("\nerror: "));
+  return values;
+}
+
+function furtherServicesOf(
+  before: Deployment | null,
+  { with: file }: DeployOptions,
+): Pick<Deployment, "furtherServices"> {
+  if (typeof file === "string") return { furtherServices: readFurtherServices(file) };
+  const { furtherServices } = before ?? {};
+  return file === false || furtherServices === undefined ? {} : { furtherServices };
+}
+
+/** Without a gateway, members' files would be written that no node accepts. */
+function gatewayOf(before: Deployment | null, { gateway }: DeployOptions): string | null {
+  if (gateway === false) return null;
+  if (gateway !== undefined) return gateway;
+  return before === null
+    ? missing("--gateway, the domain of the gateway before the CVMs, or --no-gateway")
+    : before.gateway;
+}
+
+function devicesOf(
+  before: Deployment["devices"],
+  { anyDevice, device }: DeployOptions,
+): "any" | Bytes32[] {
+  if (anyDevice === true && device.length > 0) {
+    throw new UsageError("--any-device allows each --device already: expected one of them");
+  }
+  const listed = before === "any" ? [] : before;
+  return (anyDevice ?? before === "any") ? "any" : union(listed, device);
+}
+
+function membersOf(
+  before: Deployment["members"],
+  { members, member, remove }: DeployOptions,
+): Deployment["members"] {
+  const known = Object.keys(before);
+  const stranger = remove.find((name) => !known.includes(name));
+  if (stranger !== undefined) {
+    throw new UsageError(`--remove names ${stranger}: expected one of ${known.join(", ")}`);
+  }
+  const staying = known.filter((name) => !remove.includes(name));
+  if (known.length > 0 && staying.length === 0) throw new UsageError("the last member stays");
+  const count = members ?? (staying.length || memberCount);
+  if (count < staying.length) {
+    throw new UsageError(`there are ${staying.length} members already: a member goes by --remove`);
+  }
+  // The number of a member that leaves is not given again.
+  const newest = Math.max(0, ...known.map((name) => Number(name.replace("node", ""))));
+  const added = Array.from({ length: count - staying.length }, (_, at) => newest + at + 1);
+  const names = [...staying, ...added.map((number) => `node${number}`)];
+  const unknown = Object.keys(member).find((name) => !names.includes(name));
+  if (unknown !== undefined) {
+    throw new UsageError(`--member names ${unknown}: expected one of ${names.join(", ")}`);
+  }
+  return Object.fromEntries(names.map((name) => [name, before[name] ?? null]));
+}
+
+/** The tokens cannot be given twice. */
+function founderOf(before: Address | null, { governed }: DeployOptions): Address | null {
+  if (governed === undefined || before === null || governed === before)
+    return before ?? governed ?? null;
+  throw new UsageError(`--governed names ${governed}, and ${before} got the tokens already`);
+}
+
+function walletsOf(members: Deployment["members"], names: readonly string[]): readonly Address[] {
+  return names.flatMap((name) => members[name] ?? []);
+}
+
+function missing(what: string): never {
+  throw new UsageError(`this is the folder's first deployment: expected ${what}`);
+}

@@ -1,0 +1,35 @@
+/**
+ * Creates the membership contract by a factory that has the same address on nearly every chain. So
+ * the contract's address follows from its content and from a random number in its folder, not from
+ * the sender or the time of the transaction. Whatever else the account sends, the contract at that
+ * address is this deployment's, and it is created only once, however often that is requested.
+ *
+ * @see https://github.com/Arachnid/deterministic-deployment-proxy; EIP-1014
+ */
+import * as ContractAddress from "ox/ContractAddress";
+import * as Hex from "ox/Hex";
+import { factory } from "../../contracts/factory.ts";
+import { membershipCreation } from "../../contracts/membershipCreation.ts";
+import type { Address, Creation } from "./deployment.ts";
+
+/** More than a cluster of today needs, so that members can be added later. */
+const maxMembers = 64;
+
+export type Contract = Creation & { readonly kmsRoot: Address; readonly genesisSize: number };
+
+/** @returns the contract's address, and the call of the factory that creates it */
+export function creationOf({ salt, owner, kmsRoot, genesisSize }: Contract): {
+  readonly contract: Address;
+  readonly data: `0x${string}`;
+} {
+  const bytecode = membershipCreation({
+    name: "dstack cluster node access",
+    symbol: "NODE",
+    owner,
+    kmsRoot,
+    genesisSize,
+    maxMembers,
+  });
+  const contract = ContractAddress.fromCreate2({ from: factory, bytecode, salt });
+  return { contract: contract.toLowerCase() as Address, data: Hex.concat(salt, bytecode) };
+}

@@ -1,0 +1,122 @@
+/** Reads the membership contract's state for everything that a deployment wants. */
+import { membershipAbi } from "../../../node/src/chain/abi/membership.abi.ts";
+import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { membershipReader, type NodeOnChain, type Token } from "../../contracts/membership.ts";
+import { viemAt } from "../../lib/viem.ts";
+import type { Address, Bytes32 } from "./deployment.ts";
+import type { Lists } from "./lists.ts";
+
+/** The lists contain only the entries that were asked about. */
+export type Membership = Lists & {
+  readonly owner: Address;
+  /** The account that it was offered to; zero: none. */
+  readonly pendingOwner: Address;
+  readonly kmsRoot: Address;
+  readonly appId: Address;
+  /** 0: the cluster has not begun. */
+  readonly mandate: number;
+  /** The number of tokens. Their ids count from 1. */
+  readonly tokenCount: bigint;
+  /** The tokens of the nodes that were asked about. */
+  readonly tokens: readonly Token[];
+  /** By wallet. */
+  readonly nodes: ReadonlyMap<Address, NodeOnChain>;
+  /** Wallets of the registered nodes whose removal nobody has requested. */
+  readonly staying: readonly string[];
+};
+
+/** The entries to read. */
+export type Questions = {
+  readonly composeHashes: readonly Bytes32[];
+  readonly devices: readonly Bytes32[];
+  readonly osImages: readonly Bytes32[];
+  readonly wallets: readonly Address[];
+};
+
+export type BlockTag = "latest" | "finalized";
+
+/** The contract's function for each list. */
+const lists = {
+  composeHashes: "allowedComposeHashes",
+  devices: "allowedDeviceIds",
+  osImages: "allowedOsImages",
+} as const;
+
+/** @throws ChainError, RpcRefusal */
+export async function readMembership(
+  rpc: Endpoint,
+  contract: Address,
+  questions: Questions,
+): Promise<Membership> {
+  const getter = async (functionName: "owner" | "pendingOwner" | "kmsRoot" | "appId") => {
+    const read = { address: contract, abi: membershipAbi, functionName };
+    return (await viemAt(rpc).readContract(read)).toLowerCase() as Address;
+  };
+
+  const reader = membershipReader(rpc, contract);
+  const { mandate, members, pending } = await reader.membership();
+  const nodes = await Promise.all(
+    questions.wallets.map(async (wallet) => [wallet, await reader.node(wallet)] as const),
+  );
+  const ids = nodes.map(([, { tokenId }]) => tokenId).filter((id) => id !== 0n);
+  return {
+    mandate,
+    owner: await getter("owner"),
+    kmsRoot: await getter("kmsRoot"),
+    pendingOwner: await getter("pendingOwner"),
+    appId: await getter("appId"),
+    ...(await readLists(rpc, contract, questions)),
+    tokenCount: await reader.tokenCount(),
+    tokens: await Promise.all(ids.map((id) => reader.token(id))),
+    nodes: new Map(nodes),
+    staying: [...members, ...pending]
+      .filter(({ departing, revoked }) => !departing && !revoked)
+      .map(({ wallet }) => wallet),
+  };
+}
+
+/** @throws ChainError, RpcRefusal */
+export async function readLists(
+  rpc: Endpoint,
+  contract: Address,
+  questions: Pick<Questions, keyof typeof lists>,
+  blockTag: BlockTag = "latest",
+): Promise<Lists> {
+  const { readContract } = viemAt(rpc);
+  const at = { address: contract, abi: membershipAbi, blockTag };
+  const allowed = async (list: keyof typeof lists) => {
+    const answers = await Promise.all(
+      questions[list].map((entry) =>
+        readContract({ ...at, functionName: lists[list], args: [entry] }),
+      ),
+    );
+    return questions[list].filter((_, index) => answers[index]);
+  };
+  return {
+    allowAnyDevice: await readContract({ ...at, functionName: "allowAnyDevice" }),
+    restrictsOsImages: (await readContract({ ...at, functionName: "osImageCount" })) > 0n,
+    composeHashes: await allowed("composeHashes"),
+    devices: await allowed("devices"),
+    osImages: await allowed("osImages"),
+  };
+}
+
+/** The state of a contract that is about to be deployed. */
+export function newMembership(owner: Address, kmsRoot: Address, contract: Address): Membership {
+  return {
+    owner,
+    kmsRoot,
+    appId: contract,
+    mandate: 0,
+    pendingOwner: `0x${"0".repeat(40)}`,
+    allowAnyDevice: false,
+    restrictsOsImages: false,
+    composeHashes: [],
+    devices: [],
+    osImages: [],
+    staying: [],
+    tokenCount: 0n,
+    tokens: [],
+    nodes: new Map(),
+  };
+}

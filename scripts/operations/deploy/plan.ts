@@ -1,0 +1,253 @@
+/**
+ * Plans the missing steps as transactions, in order. It uses only the chain's state, so a deployment can be continued
+ * at any point. Nothing here asks or sends anything.
+ */
+import * as AbiFunction from "ox/AbiFunction";
+import { membershipAbi } from "../../../node/src/chain/abi/membership.abi.ts";
+import { factory } from "../../contracts/factory.ts";
+import type { GovernanceContract } from "../../contracts/governance.ts";
+import type { JobContract } from "../../contracts/jobBook.ts";
+import { creationOf } from "./creation.ts";
+import type { Address, Bytes32, Deployment } from "./deployment.ts";
+import { gasOf } from "./gas.ts";
+import { registrationOf } from "./kms.ts";
+import { listsAfter, lossesBy, type RunningMember } from "./lists.ts";
+import type { Membership } from "./membership.ts";
+import { lossSteps, returnsLater, tokenSteps, waitingProblems } from "./tokens.ts";
+import { votesOf } from "./votes.ts";
+
+export type Step = {
+  readonly what: string;
+  /** The account that has to send it: the contract's owner, a token's holder, or anybody who pays. */
+  readonly by: Address | "anyone";
+  readonly to: Address;
+  readonly data: `0x${string}`;
+  readonly value: bigint;
+  /** Maximum gas, as measured by the contract's tests. A chain may add fees of its own. */
+  readonly gas: bigint;
+  /** A contract that this step creates. */
+  readonly creates?: Address;
+};
+
+export type Plan = {
+  readonly steps: readonly Step[];
+  /** Why none of the steps may be sent: the damage that they would do; one sentence each. */
+  readonly refusals: readonly string[];
+  /** Problems that no transaction of these accounts can solve; one sentence each. */
+  readonly problems: readonly string[];
+  /** Steps for another run, because the cluster has to act before; one sentence each. */
+  readonly later: readonly string[];
+};
+
+export type Wanted = {
+  readonly deployment: Deployment & { readonly contract: Address };
+  /** The hashes of the app-compose.json, and of other forms of it. */
+  readonly composeHashes: readonly Bytes32[];
+  /** Whether to remove hashes that were allowed earlier. */
+  readonly prune: boolean;
+  /** Whether to shorten lists even if members do not tell what they run. */
+  readonly despiteSilence: boolean;
+  /** Wei in a full wallet. A node's wallet is filled up once it has less than a third of this. */
+  readonly funds: bigint;
+};
+
+export type Found = {
+  readonly kmsRoot: Address;
+  readonly isRegistered: boolean;
+  /** The wanted images that the KMS does not let boot. */
+  readonly osImagesRefused: readonly Bytes32[];
+  /** Whether the contract exists already. */
+  readonly isDeployed: boolean;
+  readonly membership: Membership;
+  /** Ids of tokens that nobody has, for members that lack one: only as many as these need. */
+  readonly spareTokens: readonly bigint[];
+  readonly balances: ReadonlyMap<Address, bigint>;
+  /** The members that may be lost if lists get shorter. */
+  readonly running: readonly RunningMember[];
+  /** The other wanted contracts that do not exist yet. */
+  readonly contractsMissing: readonly (JobContract | GovernanceContract)[];
+};
+
+const functions = {
+  setKmsRoot: AbiFunction.fromAbi(membershipAbi, "setKmsRoot"),
+  addComposeHash: AbiFunction.fromAbi(membershipAbi, "addComposeHash"),
+  removeComposeHash: AbiFunction.fromAbi(membershipAbi, "removeComposeHash"),
+  addDevice: AbiFunction.fromAbi(membershipAbi, "addDevice"),
+  setAllowAnyDevice: AbiFunction.fromAbi(membershipAbi, "setAllowAnyDevice"),
+  addOsImageHash: AbiFunction.fromAbi(membershipAbi, "addOsImageHash"),
+  transferOwnership: AbiFunction.fromAbi(membershipAbi, "transferOwnership"),
+};
+
+export function planOf(wanted: Wanted, found: Found): Plan {
+  const { deployment } = wanted;
+  const { membership, spareTokens } = found;
+  const steps = [
+    ...creationSteps(wanted, found),
+    ...(found.isRegistered ? [] : [registration(deployment)]),
+    ...trustSteps(wanted, found),
+    ...listSteps(wanted, found),
+    ...lossSteps(deployment, membership),
+    ...tokenSteps(deployment, membership, spareTokens),
+    ...fundSteps(wanted, found),
+    ...found.contractsMissing.map(contractStep),
+    ...offerSteps(wanted, found),
+  ];
+  return {
+    steps,
+    refusals: refusalsOf(wanted, found),
+    problems: [
+      ...problemsOf(wanted, found),
+      ...waitingProblems(deployment, membership, spareTokens),
+    ],
+    later: returnsLater(deployment, membership),
+  };
+}
+
+function creationSteps({ deployment }: Wanted, { isDeployed, kmsRoot }: Found): readonly Step[] {
+  const { contract, creation, members } = deployment;
+  if (isDeployed || creation === undefined) return [];
+  const genesisSize = Object.keys(members).length;
+  const { data } = creationOf({ ...creation, kmsRoot, genesisSize });
+  const what = `deploy the membership contract, ${contract}`;
+  const gas = gasOf.creation;
+  return [{ what, by: "anyone", to: factory, data, value: 0n, gas, creates: contract }];
+}
+
+function registration({ kms, contract }: Wanted["deployment"]): Step {
+  const what = "register it as an app with dstack's KMS";
+  const data = registrationOf(contract);
+  return { what, by: "anyone", to: kms, data, value: 0n, gas: gasOf.registerApp };
+}
+
+/** Before the cluster begins, its owner may still change the KMS root that members' keys must come from. */
+function trustSteps({ deployment }: Wanted, { kmsRoot, membership }: Found): readonly Step[] {
+  if (membership.kmsRoot === kmsRoot || membership.mandate > 0) return [];
+  const data = AbiFunction.encodeData(functions.setKmsRoot, [kmsRoot]);
+  const what = `accept keys of the KMS root ${kmsRoot}`;
+  return [ownerStep(deployment, membership, { what, data, gas: gasOf.setKmsRoot })];
+}
+
+function listSteps(wanted: Wanted, { membership }: Found): readonly Step[] {
+  const { deployment, composeHashes } = wanted;
+  const { devices, osImages } = deployment;
+  const anyDevice = devices === "any";
+  const step = (what: string, data: `0x${string}`) =>
+    ownerStep(deployment, membership, { what, data, gas: gasOf.listing });
+  const added = (method: "addComposeHash" | "addDevice" | "addOsImageHash", what: string) => {
+    return (entry: Bytes32) =>
+      step(`allow ${what} ${entry}`, AbiFunction.encodeData(functions[method], [entry]));
+  };
+  const lacks = (list: readonly Bytes32[]) => (entry: Bytes32) => !list.includes(entry);
+  const outdated = outdatedOf(wanted, membership);
+  return [
+    ...composeHashes
+      .filter(lacks(membership.composeHashes))
+      .map(added("addComposeHash", "the compose hash")),
+    ...outdated.map((hash) => {
+      const data = AbiFunction.encodeData(functions.removeComposeHash, [hash]);
+      return step(`no longer allow the compose hash ${hash}`, data);
+    }),
+    ...(anyDevice ? [] : devices.filter(lacks(membership.devices))).map(
+      added("addDevice", "the device"),
+    ),
+    ...(anyDevice === membership.allowAnyDevice
+      ? []
+      : [
+          step(
+            anyDevice ? "allow any device" : "allow no other devices",
+            AbiFunction.encodeData(functions.setAllowAnyDevice, [anyDevice]),
+          ),
+        ]),
+    ...osImages.filter(lacks(membership.osImages)).map(added("addOsImageHash", "the OS image")),
+  ];
+}
+
+function outdatedOf({ composeHashes, prune }: Wanted, allowed: Membership): readonly Bytes32[] {
+  return prune ? allowed.composeHashes.filter((hash) => !composeHashes.includes(hash)) : [];
+}
+
+function fundSteps({ deployment, funds }: Wanted, { balances }: Found): readonly Step[] {
+  return Object.entries(deployment.members).flatMap(([name, wallet]) => {
+    if (wallet === null) return [];
+    const balance = balances.get(wallet) ?? 0n;
+    if (balance * 3n >= funds) return [];
+    const what = `fund ${name}'s wallet`;
+    const value = funds - balance;
+    return [{ what, by: "anyone", to: wallet, data: "0x", value, gas: gasOf.transfer }];
+  });
+}
+
+const contractNames = {
+  receiptVerifier: "receipt verifier",
+  jobBook: "job book",
+  token: "token that votes",
+  governance: "contracts that count its votes",
+} as const;
+
+function contractStep({ kind, address, data }: Found["contractsMissing"][number]): Step {
+  const what = `deploy the ${contractNames[kind]}, ${address}`;
+  const gas = gasOf[kind];
+  return { what, by: "anyone", to: factory, data, value: 0n, gas, creates: address };
+}
+
+/** The owner keeps the contract until the votes have accepted it, so a governance that cannot act gets nothing. */
+function offerSteps({ deployment }: Wanted, { membership }: Found): readonly Step[] {
+  const timelock = votesOf(deployment)?.timelock;
+  if (timelock === undefined) return [];
+  if ([membership.owner, membership.pendingOwner].includes(timelock)) return [];
+  const data = AbiFunction.encodeData(functions.transferOwnership, [timelock]);
+  const what = `offer it to the votes' timelock, ${timelock}`;
+  return [ownerStep(deployment, membership, { what, data, gas: gasOf.transferOwnership })];
+}
+
+function ownerStep(
+  { contract }: Wanted["deployment"],
+  { owner }: Membership,
+  call: Pick<Step, "what" | "data" | "gas">,
+): Step {
+  return { ...call, by: owner, to: contract, value: 0n };
+}
+
+function refusalsOf(wanted: Wanted, found: Found): readonly string[] {
+  const { membership, osImagesRefused, running } = found;
+  const answering = running.filter(({ runs }) => !("unknown" in runs));
+  const added = osImagesRefused.filter((hash) => !membership.osImages.includes(hash));
+  return [
+    ...added.map(imageRefusal),
+    ...lossesBy(
+      listsAfter(wanted, membership),
+      membership,
+      wanted.despiteSilence ? answering : running,
+    ),
+  ];
+}
+
+function imageRefusal(hash: Bytes32): string {
+  return `dstack's KMS lets nobody boot on the OS image ${hash}: expected one that it allows`;
+}
+
+function problemsOf({ deployment }: Wanted, found: Found): readonly string[] {
+  const { membership, kmsRoot, osImagesRefused } = found;
+  const problems = osImagesRefused
+    .filter((hash) => membership.osImages.includes(hash))
+    .map(imageRefusal);
+  if (membership.mandate > 0 && membership.kmsRoot !== kmsRoot) {
+    problems.push(
+      `the cluster began with keys of the KMS root ${membership.kmsRoot}, and the KMS contract names ` +
+        `${kmsRoot}: expected the KMS that it began with`,
+    );
+  }
+  if (membership.appId !== deployment.contract) {
+    problems.push(
+      `the contract accepts keys of the app ${membership.appId}: expected its own address`,
+    );
+  }
+  if (deployment.devices.length === 0) {
+    problems.push("no device may run it: expected --device for each machine, or --any-device");
+  }
+  for (const [name, wallet] of Object.entries(deployment.members)) {
+    if (wallet === null || membership.nodes.get(wallet)?.standing !== "revoked") continue;
+    problems.push(`${name} was revoked: expected a node with another wallet in its place`);
+  }
+  return problems;
+}

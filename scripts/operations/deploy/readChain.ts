@@ -1,0 +1,65 @@
+/** Reads the chain's state for everything that a deployment wants. The plan is made from it. */
+import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { membershipReader } from "../../contracts/membership.ts";
+import { viemAt } from "../../lib/viem.ts";
+import { union } from "./chooseDeployment.ts";
+import { missingContracts } from "./contracts.ts";
+import type { Address } from "./deployment.ts";
+import { kmsReader } from "./kms.ts";
+import { isNarrower, listsAfter } from "./lists.ts";
+import { type Membership, newMembership, readMembership } from "./membership.ts";
+import type { Found, Wanted } from "./plan.ts";
+import { runningMembers } from "./running.ts";
+import { tokensWanted } from "./tokens.ts";
+
+type Standing = { readonly isDeployed: boolean; readonly owner: Address | undefined };
+
+/** @throws Error, for instance if there is no KMS at the given address */
+export async function readChain(
+  rpc: Endpoint,
+  wanted: Wanted,
+  { isDeployed, owner }: Standing,
+): Promise<Found> {
+  const { deployment, composeHashes } = wanted;
+  const { contract, kms, osImages, devices, members } = deployment;
+  const reader = kmsReader(rpc, kms);
+  const kmsRoot = await reader.root();
+  const wallets = Object.values(members).filter((wallet) => wallet !== null);
+  const questions = {
+    composeHashes: union(deployment.composeHashes, composeHashes),
+    devices: devices === "any" ? [] : devices,
+    osImages,
+    wallets: union(wallets, deployment.lost),
+  };
+  const allowed = await Promise.all(osImages.map((hash) => reader.allowsOsImage(hash)));
+  const balances = await Promise.all(
+    wallets.map(async (wallet) => {
+      return [wallet, await viemAt(rpc).getBalance({ address: wallet })] as const;
+    }),
+  );
+  const membership = isDeployed
+    ? await readMembership(rpc, contract, questions)
+    : newMembership(owner ?? contract, kmsRoot, contract);
+  const isAtRisk = isDeployed && isNarrower(listsAfter(wanted, membership), membership);
+  return {
+    kmsRoot,
+    isDeployed,
+    isRegistered: await reader.isRegistered(contract),
+    osImagesRefused: osImages.filter((_, at) => allowed[at] === false),
+    membership,
+    spareTokens: await spareTokensFor(rpc, deployment, membership),
+    balances: new Map(balances),
+    running: isAtRisk ? await runningMembers(rpc, deployment) : [],
+    contractsMissing: await missingContracts(rpc, deployment),
+  };
+}
+
+async function spareTokensFor(
+  rpc: Endpoint,
+  deployment: Wanted["deployment"],
+  membership: Membership,
+): Promise<readonly bigint[]> {
+  const { holder, count } = tokensWanted(deployment, membership);
+  if (count === 0 || membership.tokenCount === 0n) return [];
+  return await membershipReader(rpc, deployment.contract).spareTokens(holder, count);
+}

@@ -1,0 +1,141 @@
+/**
+ * Rehearses a deployment on a development chain. Everything is real except dstack's KMS, the nodes' wallets, and the
+ * release if none is recorded. The files go into a folder of their own. Unless a chain is named, the rehearsal starts
+ * one and ends it.
+ */
+import { spawn } from "node:child_process";
+import { readFile, rm, writeFile } from "node:fs/promises";
+import { dirname, join } from "node:path";
+import { createInterface } from "node:readline";
+import { rpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { makeFolder } from "../../../node/src/folder.ts";
+import type { DeployOptions } from "../../commands/deploy/cli.ts";
+import { deployDevelopmentKms } from "../../contracts/kms.ts";
+import type { Result } from "../../lib/command.ts";
+import { fetchedFoundryProgram } from "../../lib/foundry.ts";
+import { shellWord } from "../../lib/shellWord.ts";
+import { viemAt } from "../../lib/viem.ts";
+import { optionsText } from "../governance/again.ts";
+import { templateOf } from "../release/appCompose.ts";
+import { composeHashOf } from "../release/composeHash.ts";
+import { type Release, readReleases } from "../release/records.ts";
+import type { Address } from "./deployment.ts";
+
+/** The id of Base, where Phala Cloud has a KMS, so that its files are written too. */
+const chainId = 8_453;
+const answerWithinMs = 10_000;
+const memberCount = 3;
+
+/** @param deploy called with the options for the rehearsal */
+export async function rehearse(
+  options: DeployOptions,
+  deploy: (options: DeployOptions) => Promise<Result>,
+): Promise<Result> {
+  const dir = join(options.dir, "rehearsal");
+  await rm(dir, { recursive: true, force: true });
+  const isOwn = options.rpc === "";
+  const chain = isOwn ? await startChain() : { url: options.rpc, stop: () => undefined };
+  try {
+    const rpc = rpcEndpoint(chain.url, 0, answerWithinMs);
+    const kms = await deployDevelopmentKms(rpc, options.osImage);
+    const operator = (await viemAt(rpc).getAddresses())[1]?.toLowerCase();
+    const { account: _, keystore: __, ...rest } = options;
+    const recorded = await releaseFor(options, dir);
+    const result = await deploy({
+      gateway: "gateway.example",
+      ...(options.device.length === 0 ? { anyDevice: true } : {}),
+      ...rest,
+      ...recorded,
+      member: { ...madeUpWallets(options.members ?? memberCount), ...options.member },
+      values: { RPC_URLS: "https://rpc.example", ...options.values },
+      dir,
+      kms,
+      rpc: chain.url,
+      unlocked: operator as Address,
+      yes: true,
+      wait: false,
+      ledger: false,
+      trezor: false,
+      calldata: false,
+    });
+    const chainText = isOwn ? "its chain is gone" : "its contracts stay on your chain";
+    const end = `This was a rehearsal: ${chainText}, and its files are in ${dir}.`;
+    const { record } = recorded;
+    const again = isOwn ? [] : [againText({ dir, record, rpc: chain.url, unlocked: operator })];
+    return { ...result, text: [result.text, [end, ...again].join("\n")].join("\n\n") };
+  } finally {
+    chain.stop();
+  }
+}
+
+/** The release may be made up, and then only this record has it. */
+function againText({ dir, record, rpc, unlocked = "" }: Again): string {
+  const options = optionsText({ rpc, dataDir: "" }, { unlocked: unlocked as Address });
+  const places = `--dir ${shellWord(dir)} --record ${shellWord(record)}`;
+  return `To go on with it: npx dstack-cluster deploy ${places}${options}`;
+}
+
+type Again = Pick<DeployOptions, "dir" | "record" | "rpc"> & {
+  readonly unlocked: string | undefined;
+};
+
+async function startChain(): Promise<{ readonly url: string; readonly stop: () => void }> {
+  const args = ["--host", "127.0.0.1", "--port", "0", "--chain-id", `${chainId}`];
+  const program = await fetchedFoundryProgram("anvil");
+  const anvil = spawn(program, args, { stdio: ["ignore", "pipe", "inherit"] });
+  for await (const line of createInterface(anvil.stdout)) {
+    const [, place] = /^Listening on (\S+)/.exec(line) ?? [];
+    if (place === undefined) continue;
+    anvil.stdout.resume();
+    return { url: `http://${place}`, stop: () => anvil.kill() };
+  }
+  throw new Error("anvil ended before it listened");
+}
+
+function madeUpWallets(count: number): DeployOptions["member"] {
+  const numbers = Array.from({ length: count }, (_, at) => at + 1);
+  return Object.fromEntries(
+    numbers.map((number) => [`node${number}`, `0x${`${number}`.padStart(40, "a")}`]),
+  );
+}
+
+/** The named release, or the newest. If it is not recorded, makes one up. */
+async function releaseFor(
+  { release, record }: DeployOptions,
+  dir: string,
+): Promise<Pick<DeployOptions, "release" | "record">> {
+  const releases = await readReleases(record);
+  const version = release ?? releases.at(-1)?.version ?? "0.0.0-rehearsal";
+  if (releases.some((one) => one.version === version)) return { release: version, record };
+  return { release: version, record: await recordMadeUp(dir, version) };
+}
+
+/** Records a release as `dstack-cluster release` does, with an image that nobody built. @returns the record's file */
+export async function recordMadeUp(folder: string, version: string): Promise<string> {
+  const digest = `sha256:${"00".repeat(32)}`;
+  const image = `registry.example/made-up@${digest}`;
+  const composeFile = await readFile(
+    new URL("../../../compose/dstack.yaml", import.meta.url),
+    "utf8",
+  );
+  const template = Buffer.from(templateOf(composeFile, image));
+  const release: Release = {
+    version,
+    gitCommit: "00".repeat(20),
+    sourceDateEpoch: 0,
+    platform: "linux/amd64",
+    baseImage: image,
+    image,
+    imageDigest: digest,
+    imageId: null,
+    connect: { image, imageId: null },
+    template: `releases/${version}/app-compose.json`,
+    templateHash: composeHashOf(template),
+    reproduce: "nothing: it was made up",
+  };
+  await makeFolder(dirname(join(folder, release.template)));
+  await writeFile(join(folder, release.template), template);
+  const record = join(folder, "releases.json");
+  await writeFile(record, `${JSON.stringify([release], null, 2)}\n`);
+  return record;
+}

@@ -1,0 +1,61 @@
+/** The members of a running cluster, and what they run. */
+import { z } from "zod";
+import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { evidenceOf } from "../../../node/src/tee/verifyBoot.ts";
+import { membershipReader, type Seat } from "../../contracts/membership.ts";
+import { reasonOf } from "../../lib/failure.ts";
+import { lineTo } from "../verify/node.ts";
+import { type Address, type Deployment, memberName } from "./deployment.ts";
+import type { Run, RunningMember } from "./lists.ts";
+
+const answerWithinMs = 5_000;
+
+/**
+ * What each member runs, according to its own quote. Nobody checks the signatures: this guards against a slip, and
+ * proves nothing. Members on their way out are left out.
+ */
+export async function runningMembers(
+  rpc: Endpoint,
+  { contract, members: names, lost }: Deployment & { readonly contract: Address },
+): Promise<readonly RunningMember[]> {
+  const { members, pending } = await membershipReader(rpc, contract).membership();
+  const staying = [...members, ...pending].filter(
+    ({ wallet, departing, revoked }) => !departing && !revoked && !lost.some((is) => is === wallet),
+  );
+  return await Promise.all(
+    staying.map(async (seat) => ({
+      name: memberName(names, seat.wallet) ?? `token-${seat.tokenId}`,
+      runs: await runOf(seat),
+    })),
+  );
+}
+
+export async function runOf({ endpoint }: Pick<Seat, "endpoint">): Promise<RunningMember["runs"]> {
+  const answer = await lineTo(endpoint, answerWithinMs).ask(z.unknown(), "/attestation");
+  if (answer.kind === "none") return { unknown: `${endpoint} ${answer.reason}` };
+  try {
+    const { pck, log } = evidenceOf(answer.value);
+    const { composeHash, osImageHash } = log.facts;
+    return {
+      composeHash: `0x${composeHash ?? ""}`,
+      deviceId: `0x${pck.deviceId}`,
+      osImageHash: osImageHash === null ? null : `0x${osImageHash}`,
+    } satisfies Run;
+  } catch (error) {
+    return { unknown: `${endpoint} ${reasonOf(error)}` };
+  }
+}
+
+/** For a new folder: takes the members from the contract, in the order of their slots. */
+export async function registeredMembers(
+  rpc: Endpoint,
+  contract: Address,
+  members: Deployment["members"],
+): Promise<Deployment["members"]> {
+  const registered = await membershipReader(rpc, contract).membership();
+  const wallets = registered.members.map(({ wallet }) => wallet as Address).values();
+  const entries = Object.entries(members).map(([name, known]) => {
+    return [name, known ?? wallets.next().value ?? null];
+  });
+  return Object.fromEntries(entries);
+}

@@ -1,0 +1,74 @@
+/** The votes that own a deployment's contract, or will: their contracts, and what to propose to them. */
+import { governanceOf, timelockOf } from "../../contracts/governance.ts";
+import { proposeCommand } from "../../contracts/proposal.ts";
+import { optionsText } from "../governance/again.ts";
+import type { Address, Deployment } from "./deployment.ts";
+import type { Membership } from "./membership.ts";
+import type { Step } from "./plan.ts";
+import type { SignerOptions } from "./signer.ts";
+
+type Governed = Pick<Deployment, "founder" | "contracts"> & { readonly contract: Address };
+
+export type Votes = {
+  readonly governance: Address;
+  /** Owns the contracts that are governed. */
+  readonly timelock: Address;
+};
+
+/** @returns null if an owner alone decides */
+export function votesOf({ contract, founder, contracts }: Governed): Votes | null {
+  if (founder === null) return null;
+  const governance = contracts.governance ?? governanceOf(contract, founder)[1].address;
+  return { governance, timelock: timelockOf(governance) };
+}
+
+export type Voter = {
+  readonly deployment: Governed;
+  /** The chain's URL. */
+  readonly rpc: string;
+  /** How the account with the voting tokens signs; null: it did not sign here. */
+  readonly founderSigns: Partial<SignerOptions> | null;
+};
+
+/** The timelock owns the contract once a vote has accepted it. This gives the command that proposes exactly that. */
+export function governanceText(voter: Voter, { owner }: Pick<Membership, "owner">): string[] {
+  const { deployment, rpc } = voter;
+  const votes = votesOf(deployment);
+  if (votes === null) return [];
+  const { governance, timelock } = votes;
+  const on = optionsText({ rpc, dataDir: "" }, {});
+  const follow = `Have the members follow it: npx dstack-cluster governance ${governance} --cluster …${on}`;
+  if (owner === timelock) return [`It belongs to its governance, ${governance}. ${follow}`];
+  const { contract, founder } = deployment;
+  return [
+    `Its governance is ${governance}. ${follow}`,
+    `It owns the contract once a vote has accepted it. ${founder} has the tokens for that:`,
+    `  npx dstack-cluster governance stake 100000${optionsOf(voter, governance)}`,
+    `  npx dstack-cluster governance propose --call ${contract} 'acceptOwnership()'${optionsOf(voter, governance)}`,
+  ];
+}
+
+type Shares = {
+  /** Steps that no account can send. */
+  readonly forVotes: readonly Step[];
+  readonly others: readonly Step[];
+  /** Lines that tell how to have the votes decide all of these steps by one proposal. */
+  readonly proposal: readonly string[];
+};
+
+export function shareOut(voter: Voter, steps: readonly Step[]): Shares {
+  const votes = votesOf(voter.deployment);
+  const forVotes = steps.filter(({ by }) => by === votes?.timelock);
+  if (votes === null || forVotes.length === 0) return { forVotes, others: steps, proposal: [] };
+  const proposal = [
+    `Votes own the contract: ${forVotes.map(({ what }) => what).join("; ")}. Propose it:`,
+    `  ${proposeCommand(forVotes, optionsOf(voter, votes.governance))}`,
+    "Once that is voted for and carried out, run this again: it goes on from there.",
+  ];
+  return { forVotes, others: steps.filter((step) => !forVotes.includes(step)), proposal };
+}
+
+function optionsOf({ rpc, founderSigns }: Voter, governance: Address): string {
+  const options = optionsText({ rpc, dataDir: "" }, { governance, ...founderSigns });
+  return `${options}${founderSigns === null ? " --account …" : ""}`;
+}

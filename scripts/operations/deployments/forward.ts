@@ -1,0 +1,118 @@
+/**
+ * One local address for all replicas of a deployment, wherever they run now. It forwards TCP, so any protocol works.
+ *
+ * Nodes do not forward: a leader that carried this traffic would be late with its own, and in a CVM the compose hash
+ * fixes a node's ports.
+ */
+import { once } from "node:events";
+import { connect, createServer, type Server, type Socket } from "node:net";
+import { setTimeout as pause } from "node:timers/promises";
+import { type Result, UsageError } from "../../lib/command.ts";
+import { speakTo } from "../../lib/speakTo.ts";
+import { stopRequested } from "../../lib/stopRequested.ts";
+import { host } from "../../target/ports.ts";
+import { join, listen } from "../connect/tunnel.ts";
+import type { Cluster } from "./open.ts";
+import { deploymentOf } from "./wait.ts";
+import type { Port } from "./wanted.ts";
+
+/** Limit for a connection, before the next replica is tried, and for a look. */
+const reachMs = 3_000;
+/** A replica that has to stop still serves for two seconds. */
+const lookMs = 1_000;
+/** A machine that fails does not close its connections. */
+const aliveMs = 30_000;
+
+type Look = () => Promise<readonly string[]>;
+
+/** @throws UsageError for a port that the deployment does not have */
+export async function forward(
+  cluster: Cluster,
+  { name, port: requested }: { readonly name: string; readonly port?: Port },
+): Promise<Pick<Result, "document" | "text" | "rest">> {
+  const { ports } = (await deploymentOf(cluster, name)).spec;
+  const port = requested?.port ?? ports[0]?.port;
+  if (port === undefined || ports.every((published) => published.port !== port)) {
+    const all = ports.map((published) => published.port).join(", ") || "none";
+    throw new UsageError(`--port: expected one of ${name}'s own, such as 8080:8000; it has ${all}`);
+  }
+  const own = requested?.published ?? port;
+  await openFront(own, () => urlsOf(cluster, name, port));
+  const address = `${host}:${own}`;
+  return {
+    document: { address, port },
+    text: `${address} leads to healthy replicas of ${name}, until Ctrl-C.`,
+    rest: stopRequested(),
+  };
+}
+
+/** The URLs at which healthy replicas serve that port of their containers. */
+async function urlsOf({ call }: Pick<Cluster, "call">, name: string, port: number) {
+  const options = { params: { name }, consistency: "local", timeoutMs: reachMs } as const;
+  const { replicas } = await call("GET /api/v1/deployments/:name", options);
+  return replicas
+    .filter(({ state }) => state === "healthy" || state === "silent")
+    .flatMap(({ urls }) =>
+      urls.flatMap((published) => (published.port === port ? published.url : [])),
+    );
+}
+
+/**
+ * Hands each connection to the next replica that takes it, or closes it if none does.
+ *
+ * @param look returns the replicas' URLs; if it fails, the last ones are used
+ * @throws Error if the port is taken
+ */
+export async function openFront(port: number, look: Look): Promise<Server> {
+  let urls = await look();
+  let turn = 0;
+
+  async function reach(): Promise<Socket | null> {
+    turn = (turn + 1) % Math.max(1, urls.length);
+    for (const url of [...urls.slice(turn), ...urls.slice(0, turn)]) {
+      const replica = await connectTo(new URL(url)).catch(() => null);
+      if (replica !== null) return replica;
+    }
+    return null;
+  }
+
+  async function lead(client: Socket): Promise<void> {
+    const replica = await reach();
+    if (replica === null || client.destroyed) {
+      client.destroy();
+      replica?.destroy();
+      return;
+    }
+    replica.setKeepAlive(true, aliveMs);
+    join(client, replica);
+    join(replica, client);
+  }
+
+  async function follow(): Promise<void> {
+    while (server.listening) {
+      await pause(lookMs, undefined, { ref: false });
+      urls = await look().catch(() => urls);
+    }
+  }
+
+  // A client that has sent everything may still wait for the answer.
+  const server = createServer({ allowHalfOpen: true }, (client) => {
+    client.on("error", () => client.destroy());
+    void lead(client);
+  });
+  await listen(server, port);
+  void follow();
+  return server;
+}
+
+/** Uses TLS if a proxy in front of the replica ends it, as dstack's gateway does. */
+async function connectTo(url: URL): Promise<Socket> {
+  const signal = AbortSignal.timeout(reachMs);
+  if (url.protocol === "https:") return speakTo(url, { pin: null, signal });
+  const socket = connect({ host: url.hostname, port: Number(url.port || 80), allowHalfOpen: true });
+  await once(socket, "connect", { signal }).catch((error: unknown) => {
+    socket.destroy();
+    throw error;
+  });
+  return socket;
+}

@@ -1,0 +1,40 @@
+/** Checks the cluster that `docker compose up` runs on this machine. */
+
+import { nodeName } from "../../local/node.ts";
+import type { ComposeCluster } from "../../target/cluster.ts";
+import { labels, type Parts, partsOf } from "../../target/docker/parts.ts";
+import { type Diagnosis, ill, orIll, well } from "./diagnosis.ts";
+import { checkLocalContract } from "./local.ts";
+import { lookAtClients } from "./members.ts";
+
+export async function checkCompose(
+  { project, openChain, readContract }: ComposeCluster,
+  timeoutMs: number,
+): Promise<readonly Diagnosis[]> {
+  const parts = await partsOf(project);
+  const seeLogs = (service: string) => `see \`docker compose logs ${service}\``;
+  const contract = readContract().then((address) =>
+    checkLocalContract(openChain(timeoutMs), address),
+  );
+  const checks = [
+    orIll(contract, "contract", seeLogs("chain set-up")),
+    ...parts.nodes.map(({ number, environment }) => {
+      const name = nodeName(number);
+      const member = { endpoint: environment.get("ENDPOINT") ?? "" };
+      return lookAtClients({ name, member }, timeoutMs, seeLogs(name));
+    }),
+  ];
+  return [checkContainers(project, parts), ...(await Promise.all(checks)).flat()];
+}
+
+function checkContainers(project: string, { chain, simulator, nodes }: Parts): Diagnosis {
+  const down = [chain, simulator, ...nodes]
+    .filter(({ status }) => status !== "running")
+    .map((part) => `${part.labels[labels.service]} (${part.status})`);
+  if (down.length === 0) {
+    const running = `chain, simulator and ${nodes.length} nodes run in Compose project ${project}`;
+    return well("local cluster", running);
+  }
+  const remedy = "run `dstack-cluster fault heal`, or `docker compose up --wait`";
+  return ill("local cluster", `not running: ${down.join(", ")}`, remedy);
+}

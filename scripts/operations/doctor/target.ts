@@ -1,0 +1,64 @@
+/**
+ * Finds the cluster to check. On a laptop, a deployment's folder names it. In a CVM, a node's
+ * environment does, and the guest agent can be asked as well. Without either, it is the local cluster.
+ */
+import { existsSync } from "node:fs";
+import { type Config, readConfig } from "../../../node/src/config/config.ts";
+import type { DoctorOptions } from "../../commands/doctor/cli.ts";
+import { UsageError } from "../../lib/command.ts";
+import type { ComposeCluster } from "../../target/cluster.ts";
+import { findComposeCluster } from "../../target/find.ts";
+import { type Layout, layoutOf } from "../../target/layout.ts";
+import { type Deployment, readDeployment } from "../deploy/deployment.ts";
+import { readEnvironment } from "../deploy/files.ts";
+
+export type Target = OnDstack | { readonly local: Layout } | { readonly compose: ComposeCluster };
+
+export type OnDstack = {
+  /** The configuration as a node reads it. */
+  readonly config: Config;
+  /** null: in a CVM. */
+  readonly deployment: Deployment | null;
+};
+
+type Environment = Readonly<Record<string, string | undefined>>;
+
+/** @throws UsageError if nothing says which cluster to check, or a node would refuse it */
+export async function findTarget(
+  { dir: folder, dataDir, named }: Pick<DoctorOptions, "dir" | "dataDir" | "named">,
+  environment: Environment,
+): Promise<Target> {
+  const local = layoutOf(dataDir);
+  if (named === "dataDir") return { local };
+  const { CONTRACT_ADDRESS } = environment;
+  if (CONTRACT_ADDRESS !== undefined) {
+    return { config: configOf(environment, "the environment"), deployment: null };
+  }
+  const deployment = await readDeployment(folder);
+  if (deployment === null) {
+    const compose = named === null ? await findComposeCluster({ dataDir }) : null;
+    if (compose !== null) return { compose };
+    if (named === null && existsSync(local.record)) return { local };
+    throw new UsageError(
+      `there is no deployment in ${folder}: expected one of \`dstack-cluster deploy\`, a local cluster, or a node's environment`,
+    );
+  }
+  const { RPC_KEYS, DATABASE_PASSWORD } = await readEnvironment(folder, "node1");
+  const { values, contract } = deployment;
+  // Each member has its own addresses, which are in the contract.
+  const addresses = { ENDPOINT: "https://node.example", PEER_ENDPOINT: "node.example:443" };
+  const variables = {
+    ...values,
+    ...addresses,
+    RPC_KEYS,
+    DATABASE_PASSWORD,
+    CONTRACT_ADDRESS: contract ?? "",
+  };
+  return { config: configOf(variables, `${folder} (API keys: RPC_KEYS in node1.env)`), deployment };
+}
+
+function configOf(environment: Environment, place: string): Config {
+  const read = readConfig(environment);
+  if (read.ok) return read.config;
+  throw new UsageError([`${place} cannot be used`, ...read.problems].join("\nerror: "));
+}

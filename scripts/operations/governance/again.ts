@@ -1,0 +1,29 @@
+/** Options of the commands that a person is told to run next: which governance they are about, and who signs. */
+import { withoutSecrets } from "../../../node/src/chain/endpoints/rpc.ts";
+import { defaultDataDir } from "../../lib/arguments.ts";
+import { shellWord } from "../../lib/shellWord.ts";
+import type { SignerOptions } from "../deploy/signer.ts";
+import type { Place } from "../jobs/open.ts";
+
+type GovernanceOption = Partial<SignerOptions> & { readonly governance?: string };
+
+/** @returns the options after a command's own arguments; a key in the endpoint's URL is left out */
+export function optionsText(
+  { rpc, dataDir }: Pick<Place, "rpc" | "dataDir">,
+  whose: GovernanceOption,
+): string {
+  const { governance, account, keystore, ledger, trezor, unlocked } = whose;
+  const isLocal = rpc === undefined;
+  const values = {
+    "data-dir": isLocal && dataDir !== defaultDataDir ? dataDir : undefined,
+    rpc: isLocal ? undefined : withoutSecrets(rpc, new URL(rpc)),
+    governance: isLocal ? undefined : governance,
+    account,
+    keystore,
+    unlocked,
+  };
+  const named = Object.entries(values).flatMap(([name, value]) =>
+    value === undefined ? [] : [` --${name} ${shellWord(value)}`],
+  );
+  return [...named, ...(ledger ? [" --ledger"] : []), ...(trezor ? [" --trezor"] : [])].join("");
+}

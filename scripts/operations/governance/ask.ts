@@ -1,0 +1,64 @@
+/** Reads from governance's contracts, and formats amounts and times for people. */
+import * as AbiFunction from "ox/AbiFunction";
+import * as Value from "ox/Value";
+import { clusterGovernorAbi } from "../../../node/src/chain/abi/governance.abi.ts";
+import { type Endpoint, RpcRefusal } from "../../../node/src/chain/endpoints/rpc.ts";
+import type { GovernanceParts } from "../../contracts/governance.ts";
+import { nullIfLacking, viemAt } from "../../lib/viem.ts";
+import { refusalOf } from "../deploy/refusal.ts";
+
+const expiry = AbiFunction.fromAbi(clusterGovernorAbi, "EXPIRY");
+
+export type Address = `0x${string}`;
+
+/** One governance, and the endpoint of its chain. */
+export type Governed = { readonly rpc: Endpoint; readonly parts: GovernanceParts };
+
+/** @throws ChainError; Error with the contract's reason to refuse */
+export async function ask<const View extends AbiFunction.AbiFunction>(
+  rpc: Endpoint,
+  contract: Address,
+  view: View,
+  ...values: readonly unknown[]
+): Promise<AbiFunction.decodeResult.ReturnType<View>> {
+  const abi: readonly AbiFunction.AbiFunction[] = [view];
+  const answer = await viemAt(rpc)
+    .readContract({ address: contract, abi, functionName: view.name, args: values })
+    .catch((error: unknown) => {
+      throw error instanceof RpcRefusal ? new Error(refusalOf(error), { cause: error }) : error;
+    });
+  return answer as AbiFunction.decodeResult.ReturnType<View>;
+}
+
+/**
+ * Contracts of a governance are created together, and none is ever replaced alone. Those of earlier releases have other
+ * rules: a carried proposal never expires, and `unstake` restarts the wait for all tokens.
+ */
+export async function isOfEarlierRelease({ rpc, parts }: Governed): Promise<boolean> {
+  return (await ask(rpc, parts.governor, expiry).catch(nullIfLacking)) === null;
+}
+
+/** The chain's own time, in seconds since the Unix epoch: votes begin and end by it. */
+export async function chainTime(rpc: Endpoint): Promise<number> {
+  return Number((await viemAt(rpc).getBlock()).timestamp);
+}
+
+/** @param amount in the token's smallest unit */
+export function tokensText(amount: bigint): string {
+  const [whole = "0", fraction] = Value.formatEther(amount).split(".");
+  const grouped = whole.replace(/\B(?=(\d{3})+$)/g, ",");
+  return fraction === undefined ? grouped : `${grouped}.${fraction}`;
+}
+
+const units = [
+  ["day", 86_400],
+  ["hour", 3_600],
+  ["minute", 60],
+] as const;
+
+/** Uses the largest unit of which there are nearly two or more: a wait of two days soon lacks a second. */
+export function lengthText(seconds: number): string {
+  const [name, size] = units.find(([, length]) => seconds >= 1.9 * length) ?? ["second", 1];
+  const count = Math.ceil(seconds / size);
+  return `${count} ${name}${count === 1 ? "" : "s"}`;
+}

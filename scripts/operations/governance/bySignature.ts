@@ -1,0 +1,169 @@
+/** Signatures instead of transactions: a ballot for anybody to submit, and a permit for the tokens that are staked. */
+
+import * as AbiFunction from "ox/AbiFunction";
+import * as Hex from "ox/Hex";
+import * as Signature from "ox/Signature";
+import * as TypedData from "ox/TypedData";
+import { z } from "zod";
+import {
+  clusterGovernorAbi,
+  clusterStakingAbi,
+  clusterTokenAbi,
+} from "../../../node/src/chain/abi/governance.abi.ts";
+import { contractCaller } from "../../../node/src/chain/contract/anyContract.ts";
+import { ballotToSign, domainFields } from "../../../node/src/services/governance/ballot.ts";
+import { whole } from "../../../node/src/services/governance/toSign.ts";
+import {
+  contractSignature,
+  signerOfHash,
+  standardSignature,
+} from "../../../node/src/walletSignature.ts";
+import { type Side, sides } from "../../commands/governance/cli.ts";
+import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
+import { readGivenText } from "../../lib/givenFile.ts";
+import { readJson } from "../../lib/readJson.ts";
+import { complain } from "../../lib/terminal.ts";
+import { viemAt } from "../../lib/viem.ts";
+import { hasCode } from "../deploy/carryOut.ts";
+import { address } from "../deploy/deployment.ts";
+import type { Step } from "../deploy/plan.ts";
+import type { Signer } from "../deploy/signer.ts";
+import { ask, chainTime, type Governed } from "./ask.ts";
+import { startOf } from "./proposals.ts";
+import { stepOf } from "./stakes.ts";
+import { voting } from "./votes.ts";
+
+const functions = {
+  ballotNonce: AbiFunction.fromAbi(clusterGovernorAbi, "nonces"),
+  castVoteBySig: AbiFunction.fromAbi(clusterGovernorAbi, "castVoteBySig"),
+  tokenName: AbiFunction.fromAbi(clusterTokenAbi, "name"),
+  permitNonce: AbiFunction.fromAbi(clusterTokenAbi, "nonces"),
+  stakeWithPermit: AbiFunction.fromAbi(clusterStakingAbi, "stakeWithPermit"),
+};
+/** Gas limits of whole transactions. */
+const gas = { cast: 220_000n, stake: 330_000n };
+const permitSeconds = 3_600n;
+
+const ballot = z.strictObject({
+  chainId: z.int(),
+  governor: address,
+  proposal: whole,
+  side: z.enum(sides),
+  nonce: whole,
+  voter: address,
+  signature: z.string(),
+});
+
+/** @throws Error if the vote would not count */
+export async function signBallot(
+  { id, side }: { readonly id: bigint; readonly side: Side },
+  at: Governed,
+  signer: Signer | null,
+): Promise<Result> {
+  if (signer === null) throw new UsageError("--sign: expected who signs, as by --account");
+  const { address: voter } = signer;
+  await voting({ id, side }, at, voter);
+  const { governor } = at.parts;
+  const nonce = String(await ask(at.rpc, governor, functions.ballotNonce, voter));
+  const chainId = await viemAt(at.rpc).getChainId();
+  const vote = { proposal: String(id), side, voter, nonce };
+  const signature = await signer.signTyped(ballotToSign({ chainId, governor }, vote));
+  complain(`It is void once another ballot of ${voter} was brought: sign one after the other.`);
+  const document = { chainId, governor, ...vote, signature };
+  return { exitCode: exitCodes.done, document, text: JSON.stringify(document, null, 2) };
+}
+
+/**
+ * @param file a ballot from `signBallot` @throws UsageError for none, or another governor's; Error if it would not
+ *   count
+ */
+export async function casting(
+  file: string,
+  at: Governed,
+): Promise<{ readonly id: bigint; readonly step: Step }> {
+  const read = readJson(readGivenText(file), ballot);
+  if (!read.ok) {
+    throw new UsageError(
+      `${file}: ${read.problem}; expected a ballot of \`governance vote --sign\``,
+    );
+  }
+  const { chainId, governor, proposal, side, voter } = read.value;
+  const actual = await viemAt(at.rpc).getChainId();
+  if (chainId !== actual || governor !== at.parts.governor) {
+    throw new UsageError(
+      `${file} is for the governor ${governor} on chain ${chainId}: expected ${at.parts.governor} on chain ${actual}`,
+    );
+  }
+  const signature = await signatureOf(read.value, at);
+  if (signature === null) {
+    throw new UsageError(
+      `${file} is not what ${voter} signed: expected it as \`governance vote --sign\` printed it`,
+    );
+  }
+  const id = BigInt(proposal);
+  if ((await startOf(id, at)) === 0) {
+    throw new UsageError(`${file} is for the proposal ${id}: expected one that the governor knows`);
+  }
+  await voting({ id, side }, at, voter);
+  if ((await ask(at.rpc, governor, functions.ballotNonce, voter)) !== BigInt(read.value.nonce)) {
+    throw new UsageError(
+      `${file}: its nonce is already used, by another ballot of ${voter}: sign again, by \`governance vote --sign\``,
+    );
+  }
+  const args = [id, sides.indexOf(side), voter, signature] as const;
+  const data = AbiFunction.encodeData(functions.castVoteBySig, args);
+  return { id, step: stepOf(`bring ${voter}'s vote: ${side}`, governor, data, gas.cast) };
+}
+
+/** Checks a signature as the governor does. @returns it in the form that the governor takes; null if it is wrong */
+async function signatureOf(
+  vote: z.output<typeof ballot>,
+  { rpc }: Governed,
+): Promise<Hex.Hex | null> {
+  const { voter: address, signature } = vote;
+  const typed: TypedData.encode.Value = ballotToSign(vote, vote);
+  const hash = TypedData.getSignPayload(typed);
+  if (await hasCode(rpc, address)) {
+    return await contractSignature({ address, hash, signature }, contractCaller([rpc], 1));
+  }
+  return signerOfHash(hash, signature) === address ? standardSignature(signature) : null;
+}
+
+/** Stakes in one transaction, where an approval would take another. */
+export async function stakingBySignature(
+  amount: bigint,
+  { rpc, parts }: Governed,
+  { address: owner, signTyped }: Signer,
+): Promise<Step> {
+  const { clustertoken: token, staking } = parts;
+  const nonce = await ask(rpc, token, functions.permitNonce, owner);
+  const deadline = BigInt(await chainTime(rpc)) + permitSeconds;
+  const signed = await signTyped({
+    domain: {
+      name: await ask(rpc, token, functions.tokenName),
+      version: "1",
+      chainId: await viemAt(rpc).getChainId(),
+      verifyingContract: token,
+    },
+    types: {
+      EIP712Domain: domainFields,
+      Permit: [
+        ...["owner", "spender"].map((name) => ({ name, type: "address" })),
+        ...["value", "nonce", "deadline"].map((name) => ({ name, type: "uint256" })),
+      ],
+    },
+    primaryType: "Permit",
+    message: {
+      owner,
+      spender: staking,
+      value: `${amount}`,
+      nonce: `${nonce}`,
+      deadline: `${deadline}`,
+    },
+  });
+  const { r, s, yParity } = Signature.fromHex(standardSignature(signed) ?? signed);
+  const [first, second] = [Hex.fromNumber(r, { size: 32 }), Hex.fromNumber(s, { size: 32 })];
+  const args = [amount, deadline, 27 + yParity, first, second] as const;
+  const data = AbiFunction.encodeData(functions.stakeWithPermit, args);
+  return stepOf("stake the tokens", staking, data, gas.stake);
+}

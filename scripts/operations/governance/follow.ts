@@ -1,0 +1,134 @@
+/** Has a cluster's members follow the contracts by which its token's holders govern, and waits until they do. */
+import { isDeepStrictEqual } from "node:util";
+import { createClient, RefusedError, type ServiceClient } from "../../../node/client/index.ts";
+import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { eventsByTopic } from "../../../node/src/services/events/abi.ts";
+import type { events } from "../../../node/src/services/events/index.ts";
+import type { Domain } from "../../../node/src/services/typedCall.ts";
+import type { Following } from "../../commands/governance/cli.ts";
+import { findDevelopmentGovernance, governanceParts } from "../../contracts/governance.ts";
+import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
+import { mention } from "../../lib/terminal.ts";
+import { viemAt } from "../../lib/viem.ts";
+import { becomes } from "../../lib/wait.ts";
+import { findChain, findMembers } from "../../target/find.ts";
+import { hasCode } from "../deploy/carryOut.ts";
+import { confirm } from "../deploy/confirm.ts";
+import type { Place } from "../jobs/open.ts";
+import { domainAt } from "../worker/market.ts";
+import { isOfEarlierRelease } from "./ask.ts";
+import { bookSource, type Source, sourceOf, sources } from "./sources.ts";
+
+const callMsMax = 30_000;
+/** Members forget the events of the last contracts before they follow others. */
+const forgottenWithinMs = 60_000;
+/** Members read the chain from its first block on. */
+const readWithinMs = 120_000;
+type Wanted = { readonly name: Source; readonly source: ReturnType<typeof sourceOf> };
+type Call = ServiceClient<typeof events>["call"];
+
+/** @throws UsageError if the cluster is on another chain; Error if members do not come to follow the contracts */
+export async function follow(
+  where: Place,
+  { governance: chosen, replace }: Following,
+): Promise<Result> {
+  const { token, contract = null } = where;
+  const members = await findMembers(where);
+  const cluster = await domainAt(members, contract);
+  const rpc = await findChain(where, callMsMax);
+  await requireChainOf(cluster, rpc);
+  const governance = chosen ?? (await findDevelopmentGovernance(rpc, cluster.contract));
+  const parts = await governanceParts(rpc, governance);
+  const { call } = createClient({ members, ...(token !== undefined && { token }) }).service<
+    typeof events
+  >();
+
+  const isEarlier = await isOfEarlierRelease({ rpc, parts });
+  const wanted = sources.map((name) => ({ name, source: sourceOf(parts, name, isEarlier) }));
+  const others = await othersThan(wanted, call);
+  if (others.length > 0 && !replace) {
+    const so = others.map(({ name, address }) => `${name} ${address}`).join(", ");
+    const question = `The cluster follows ${so}. Follow ${governance} in their place?`;
+    if (!(await confirm(question, "--replace, to follow this one in the place of another"))) {
+      const text = "Nothing was changed.";
+      return { exitCode: exitCodes.notDone, document: { governance }, text };
+    }
+  }
+  for (const { name } of others) await forget(name, call);
+  for (const { name, source } of wanted) {
+    await call("PUT /api/v1/events/sources/:name", { params: { name }, body: source });
+  }
+  await followJobBook(cluster, rpc, call);
+  await requireFollowed(governance, call);
+  const text = `The cluster follows ${governance}. What is to be governed belongs to its timelock, ${parts.timelock}.`;
+  return { exitCode: exitCodes.done, document: { governance, ...parts }, text };
+}
+
+/** Members read events from their own endpoints, so they would never hear of those on another chain. */
+async function requireChainOf({ chainId, contract }: Domain, rpc: Endpoint): Promise<void> {
+  const actual = await viemAt(rpc).getChainId();
+  if (actual !== chainId) {
+    throw new UsageError(`${rpc.name} is of chain ${actual}: expected the cluster's, ${chainId}`);
+  }
+  if (await hasCode(rpc, contract as `0x${string}`)) return;
+  throw new UsageError(
+    `${rpc.name} does not have the cluster's contract, ${contract}: expected the cluster's own chain`,
+  );
+}
+
+/** Votes set the job book's fee. Without them, members follow it only from the cluster's first job on. */
+async function followJobBook({ contract }: Domain, rpc: Endpoint, call: Call): Promise<void> {
+  const body = await bookSource(rpc, contract);
+  if (!(await hasCode(rpc, body.address)) || (await sourceNow("jobbook", call)) !== null) return;
+  await call("PUT /api/v1/events/sources/:name", { params: { name: "jobbook" }, body });
+}
+
+/** Finds sources with the wanted names that have other contracts or settings. Their names must be free first. */
+async function othersThan(wanted: readonly Wanted[], call: Call) {
+  const all = await Promise.all(
+    wanted.map(async (source) => ({ ...source, known: await sourceNow(source.name, call) })),
+  );
+  return all.flatMap(({ name, source, known }) => {
+    if (known === null) return [];
+    const events = Object.values(eventsByTopic(source.events));
+    const isSame =
+      known.address === source.address &&
+      known.startBlock === source.startBlock &&
+      isDeepStrictEqual(new Set(known.events), new Set(events));
+    return isSame ? [] : [{ name, address: known.address }];
+  });
+}
+
+/** null: there is no source of that name. */
+async function sourceNow(name: string, call: Call) {
+  return await call("GET /api/v1/events/sources/:name", { params: { name } }).catch(ifUnknown);
+}
+
+async function forget(name: Source, call: Call): Promise<void> {
+  // A source that an earlier run removed is still on its way out.
+  await call("DELETE /api/v1/events/sources/:name", { params: { name } }).catch(ifUnknown);
+  if (await becomes(async () => (await sourceNow(name, call)) === null, forgottenWithinMs)) return;
+  throw new Error(`members still forget what ${name} told: run this again in a minute`);
+}
+
+function ifUnknown(error: unknown): null {
+  if (error instanceof RefusedError && error.code === "source.unknown") return null;
+  throw error;
+}
+
+/** Each of the two contracts has an event from its creation on. */
+async function requireFollowed(governance: string, call: Call): Promise<void> {
+  mention("Waiting for members to read what the contracts have told so far.");
+  let read = 0;
+  const isFollowed = await becomes(async () => {
+    const { sources: known } = await call("GET /api/v1/events/summary/stats");
+    const { clustertoken: token, clusterparams: params } = known;
+    read = Math.max(0, token?.block ?? 0);
+    return (token?.total ?? 0) > 0 && (params?.total ?? 0) > 0;
+  }, readWithinMs);
+  if (isFollowed) return;
+  throw new Error(
+    `members were told to follow ${governance}, and have heard nothing of it: they have read the chain up to block ` +
+      `${read}. Their logs say what is in the way, and GET /api/v1/events/summary/stats how far they are`,
+  );
+}

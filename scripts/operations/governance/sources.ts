@@ -1,0 +1,52 @@
+/** The sources of governance events that members follow, as `PUT /api/v1/events/sources/…` takes them. */
+import {
+  clusterGovernorAbi,
+  clusterParamsAbi,
+  clusterStakingAbi,
+  clusterTokenAbi,
+} from "../../../node/src/chain/abi/governance.abi.ts";
+import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { timelockEvents } from "../../../node/src/services/governance/proposals.ts";
+import type { GovernanceParts } from "../../contracts/governance.ts";
+import { findJobAddresses } from "../../contracts/jobBook.ts";
+import { bookEvents } from "../jobs/book.ts";
+
+/** The events of each contract, by the names of their sources. */
+const followedEvents = {
+  clustertoken: eventsIn(clusterTokenAbi),
+  staking: eventsIn(clusterStakingAbi),
+  governor: eventsIn(clusterGovernorAbi),
+  clusterparams: eventsIn(clusterParamsAbi),
+  timelock: timelockEvents,
+};
+export type Source = keyof typeof followedEvents;
+export const sources = Object.keys(followedEvents) as readonly Source[];
+
+function eventsIn<Item extends { readonly type: string }>(abi: readonly Item[]): readonly Item[] {
+  return abi.filter(({ type }) => type === "event");
+}
+
+/** An event as text, or from an ABI. */
+type EventField = string | { readonly type: string; readonly name?: string };
+
+/** Contracts of earlier releases never emit these, and are followed without them. */
+const laterEvents = new Set([
+  "ExpirySet",
+  "LateQuorumVoteExtensionSet",
+  "ProposalExtended",
+  "RewardsPassedOn",
+]);
+
+export function sourceOf(parts: GovernanceParts, name: Source, isEarlier = false) {
+  const all: readonly EventField[] = followedEvents[name];
+  const events = all.filter(
+    (event) => !isEarlier || typeof event === "string" || !laterEvents.has(event.name ?? ""),
+  );
+  return { address: parts[name], events, startBlock: 0 };
+}
+
+/** The source `jobbook`: votes set the fee of jobs there. @param membership the cluster's own contract */
+export async function bookSource(rpc: Endpoint, membership: string) {
+  const { jobBook: address } = await findJobAddresses(rpc, membership);
+  return { address, events: [...bookEvents], startBlock: 0 };
+}

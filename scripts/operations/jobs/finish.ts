@@ -1,0 +1,83 @@
+/** Settles a job's money with the members' signatures, which anybody may bring. */
+import { setTimeout as pause } from "node:timers/promises";
+import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import type { Market } from "../worker/market.ts";
+import type { Account } from "./account.ts";
+import { claim, creditIn, expire, hasVersion, settle } from "./book.ts";
+
+type Shown = {
+  readonly creator: string;
+  readonly token: string | null;
+  readonly chain: { readonly funding: string; readonly closedIn: string | null } | null;
+};
+export type Settled = {
+  /** The account that is paid: the worker's, or the creator's if it gets the money back. */
+  readonly paid: string;
+  readonly outcome: "confirmed" | "halved" | "refunded";
+};
+
+const decidedMsMax = 60_000;
+const pollMs = 500;
+
+/** @throws Error if the cluster has not decided */
+export async function finish(
+  {
+    market,
+    account,
+    rpc,
+    book,
+  }: {
+    readonly market: Market;
+    readonly account: Account;
+    readonly rpc: Endpoint;
+    readonly book: string;
+  },
+  id: string,
+): Promise<Settled> {
+  const { creator, token, chain } = await market.ask<Shown>("GET /api/v1/jobs/:id", {
+    params: { id },
+  });
+  if (chain === null) throw new Error(`${id} has no reward: expected a job funded on the chain`);
+  const place = `${book}/${id.slice(1)}/${chain.funding}`;
+  const proof = await proven(market, `dstack-cluster/jobs/settlements/${place}`);
+  const { held } = JSON.parse(proof) as { held: { value: { base64: string } } | null };
+  if (held === null)
+    throw new Error(
+      `${id} is not decided yet: expected it to be confirmed or over; "job confirm ${id}" accepts its result`,
+    );
+  const text = Buffer.from(held.value.base64, "base64").toString("utf8");
+  const { outcome, worker = null } = JSON.parse(text) as {
+    readonly outcome: Settled["outcome"];
+    readonly worker?: string;
+  };
+  if (outcome === "halved" && !(await hasVersion(rpc, book))) {
+    if (chain.closedIn === null) {
+      await expire(account, book, id).catch((cause: unknown) => {
+        const when = "a day after deadline and review: run this again then";
+        throw new Error(`${id}: its contract refunds the creator ${when}`, { cause });
+      });
+    }
+    const owed = { whose: creator, token };
+    if ((await creditIn(rpc, book, owed)) > 0n) await claim(account, book, owed);
+    return { paid: creator, outcome: "refunded" };
+  }
+  // The job's worker may have settled it first.
+  if (chain.closedIn === null) await settle(account, book, { id, worker, proof });
+  const paid = worker ?? creator;
+  for (const whose of outcome === "halved" ? [paid, creator] : [paid]) {
+    const owed = { whose, token };
+    if ((await creditIn(rpc, book, owed)) > 0n) await claim(account, book, owed);
+  }
+  return { paid, outcome };
+}
+
+/** Members sign the decision some seconds after it was written. */
+async function proven(market: Market, key: string): Promise<string> {
+  const endMs = Date.now() + decidedMsMax;
+  for (;;) {
+    const proof = await market.proof(key);
+    const { held } = JSON.parse(proof) as { readonly held: unknown };
+    if (held !== null || Date.now() > endMs) return proof;
+    await pause(pollMs);
+  }
+}

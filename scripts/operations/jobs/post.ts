@@ -1,0 +1,279 @@
+/**
+ * Has a job done for money. The reward goes to the contract first: from then on the cluster knows the job's creator,
+ * and takes files and description from that account.
+ */
+import { readFile } from "node:fs/promises";
+import * as Hash from "ox/Hash";
+import * as Hex from "ox/Hex";
+import { z } from "zod";
+import { RefusedError } from "../../../node/client/index.ts";
+import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { cidOf } from "../../../node/src/services/content/cid.ts";
+import { fileBytesMax } from "../../../node/src/services/content/parts.ts";
+import { complete, type Order, order } from "../../../node/src/services/jobs/schema.ts";
+import type { Tier } from "../../../node/src/services/jobs/tiers.ts";
+import type { Env } from "../../../node/src/services/sealedEnv.ts";
+import { sortedJson } from "../../../node/src/services/typedCall.ts";
+import { UsageError } from "../../lib/command.ts";
+import { reasonOf } from "../../lib/failure.ts";
+import type { Content } from "../worker/content.ts";
+import type { Market } from "../worker/market.ts";
+import type { Account } from "./account.ts";
+import { bookEvents, feeLimitOf, feeOf, fund } from "./book.ts";
+import { type Key, sealFor } from "./seal.ts";
+import { jobOf } from "./show.ts";
+
+/** What a job runs, and on which workers. */
+export type Work = {
+  /** A file, or a container's image: name@sha256:…, or sha256:… if workers have it. */
+  readonly module?: string;
+  readonly image?: string;
+  /** Files. */
+  readonly inputs: readonly string[];
+  readonly command: readonly string[];
+  /** From its earliest start to its deadline. */
+  readonly hours: number;
+  /** Hours in which the result can be looked at. */
+  readonly review: number;
+  readonly replication: number;
+  readonly tier: Tier;
+  readonly cpu: number;
+  readonly memoryMb: number;
+  /** Only workers that somebody vouches for may take it. */
+  readonly verifiedOnly: boolean;
+  readonly network: boolean;
+  readonly env: Env;
+};
+
+export type Wanted = Work & {
+  /** In wei. */
+  readonly reward: bigint;
+  /** Jobs that it waits for. */
+  readonly after?: readonly string[];
+  readonly afterState?: "confirmed" | "submitted";
+  /** In seconds since the Unix epoch. */
+  readonly notBefore?: number;
+};
+
+export type Posted = {
+  readonly id: string;
+  readonly inputs: readonly string[];
+  /** Counted from the result on. If the creator says nothing by then, the job is paid. */
+  readonly reviewSeconds: number;
+  /** The share of the reward that its worker does not get; null: the chain did not say. */
+  readonly feePercent: number | null;
+};
+
+/** @param say is told of each step @throws Error; before anything is paid if the job itself is at fault */
+export async function post(
+  parts: Parts,
+  wanted: Wanted,
+  say: (sentence: string) => void,
+): Promise<Posted> {
+  const files = await filesOf(wanted);
+  const { after, afterState, notBefore } = wanted;
+  await requirePredecessors(parts.market, after ?? []);
+  const body = {
+    ...(await descriptionOf(parts, wanted, files)),
+    deadline: (notBefore ?? Math.floor(Date.now() / 1_000)) + wanted.hours * 3_600,
+    after,
+    afterState,
+    notBefore,
+  };
+  return await postFunded(parts, { body, reward: wanted.reward, files: files.all }, say);
+}
+
+type Funded = {
+  readonly body: Pick<Order, "deadline" | "reviewSeconds"> & { readonly inputs: readonly string[] };
+  /** In wei. */
+  readonly reward: bigint;
+  /** To upload, by CID. */
+  readonly files: Files["all"];
+};
+
+/** Funds a job that is described by `body`. @throws UsageError before anything is paid; Error */
+export async function postFunded(
+  parts: Parts,
+  { body, reward, files }: Funded,
+  say: (sentence: string) => void,
+): Promise<Posted> {
+  const { market, account, book } = parts;
+  const { deadline, reviewSeconds, inputs } = body;
+  const text = sortedJson(body);
+  const { error } = complete(order).safeParse(JSON.parse(text));
+  if (error !== undefined) throw new UsageError(z.prettifyError(error));
+  await follow(market, book);
+  const funding = {
+    reward,
+    deadline,
+    reviewSeconds,
+    descriptionHash: Hash.keccak256(Hex.fromString(text)),
+    inputCid: inputs[0] ?? "",
+  };
+  const id = await fund(account, book, funding, await feeLimitOf(parts.rpc, book));
+  // The job is paid for: nothing may fail before that is said.
+  const feePercent = await feeOf(parts.rpc, book, id).catch(() => null);
+  const less = feePercent ? `; of the reward, ${feePercent} % are a fee that votes have set` : "";
+  say(`${id}: funded by ${account.address}${less}`);
+  try {
+    await untilKnown(market, id);
+    await bring(parts, id, files);
+    const { size } = files;
+    if (size === 1) say("1 file is kept by the members, by its CID");
+    if (size > 1) say(`${size} files are kept by the members, by their CIDs`);
+    await market.ask("POST /api/v1/jobs/:id/description", { params: { id }, body: body });
+  } catch (error) {
+    const wayOut = `"job cancel ${id}" calls it off`;
+    throw new Error(`${id} is funded, and no worker can begin: ${reasonOf(error)}; ${wayOut}`, {
+      cause: error,
+    });
+  }
+  return { id, inputs, reviewSeconds, feePercent };
+}
+
+/** @throws UsageError for a job that the cluster would not wait for, which it says only once the reward is paid */
+async function requirePredecessors(market: Market, ids: readonly string[]): Promise<void> {
+  for (const id of ids) {
+    const { creator, status } = await jobOf(market, id).catch((error: unknown) => {
+      throw new UsageError(`--after ${id}: ${reasonOf(error)}`);
+    });
+    if (creator !== market.address) {
+      throw new UsageError(
+        `--after ${id}: expected a job of ${market.address}, got one of ${creator}`,
+      );
+    }
+    if (["cancelled", "failed", "expired"].includes(status)) {
+      throw new UsageError(
+        `--after ${id}: it is ${status}: expected one that has or may get a result`,
+      );
+    }
+  }
+}
+
+/** Node.js has this, but its types do not. */
+declare const WebAssembly: { validate(bytes: Uint8Array): boolean };
+
+type Files = {
+  /** The files by CID. */
+  readonly all: ReadonlyMap<string, Uint8Array>;
+  readonly module: string | null;
+  readonly inputs: readonly string[];
+};
+
+/** @throws UsageError */
+export async function filesOf({ module: program, inputs: names }: Work): Promise<Files> {
+  const all = new Map<string, Uint8Array>();
+  async function add(option: string, file: string): Promise<string> {
+    const bytes = await readFile(file).catch((error: unknown) => {
+      throw new UsageError(`${option} ${file}: ${reasonOf(error).replace(`${file}: `, "")}`);
+    });
+    if (bytes.length > fileBytesMax) {
+      const most = `expected at most ${fileBytesMax} bytes, got ${bytes.length}`;
+      throw new UsageError(`${option} ${file}: ${most}`);
+    }
+    if (option === "--module" && !WebAssembly.validate(bytes)) {
+      const expected = "expected a module of WebAssembly, such as compilers make for wasm32-wasip1";
+      throw new UsageError(`${option} ${file}: ${expected}`);
+    }
+    const cid = await cidOf(bytes);
+    all.set(cid, bytes);
+    return cid;
+  }
+  const module = program === undefined ? null : await add("--module", program);
+  const inputs: string[] = [];
+  for (const name of names) inputs.push(await add("--input", name));
+  return { all, module, inputs };
+}
+
+/** Without a deadline. */
+export async function descriptionOf(
+  { market, rpc }: Pick<Parts, "market" | "rpc">,
+  wanted: Work & Pick<Wanted, "after">,
+  { module, inputs }: Files,
+) {
+  const { chainId, contract, address } = market;
+  const owner = { chainId, contract, service: "jobs", owner: address } as const;
+  const { cpu, memoryMb, verifiedOnly, network, command, replication, tier } = wanted;
+  const isWithEnv = Object.keys(wanted.env).length > 0;
+  return {
+    ...(isWithEnv && {
+      env: await sealFor(await market.ask<Key>("GET /api/v1/jobs/env-key"), rpc, wanted.env, owner),
+    }),
+    ...(module === null ? { kind: "docker", image: wanted.image } : { kind: "wasm", module }),
+    // A module gets the names of its inputs as arguments. If some are still to come, the cluster names them all.
+    command: module !== null && command.length === 0 && !wanted.after ? inputs : command,
+    inputs,
+    requirements: { cpu, memoryMb, verifiedOnly, network },
+    reviewSeconds: wanted.review * 3_600,
+    replication,
+    tier,
+  };
+}
+
+async function bring({ market, content }: Parts, id: string, all: Files["all"]): Promise<void> {
+  // The member that gets the files has to know their creator, and may be a moment behind the one that told of the job.
+  await market.raw("GET", `/api/v1/jobs/${id}?consistency=linearizable`, {});
+  for (const bytes of all.values()) await content.keep(bytes);
+}
+
+export type Parts = {
+  readonly market: Market;
+  readonly content: Content;
+  readonly account: Account;
+  /** The cluster's chain. */
+  readonly rpc: Endpoint;
+  /** The contract that holds rewards. */
+  readonly book: string;
+};
+
+/**
+ * Has the members follow the contract, which is needed once for a cluster. Each then reads it by itself.
+ *
+ * @throws Error if they follow another one: they would never hear of the job
+ */
+async function follow(market: Market, address: string): Promise<void> {
+  const params = { name: "jobbook" };
+  try {
+    const route = "GET /api/v1/events/sources/:name";
+    const source = await market.ask<{ readonly address: string }>(route, { params });
+    if (source.address === address) return;
+    throw new Error(
+      `the cluster follows the jobs of ${source.address}, not of ${address}: expected an operator to delete ` +
+        "/api/v1/events/sources/jobbook, once nobody has money in the old one",
+    );
+  } catch (error) {
+    if (!(error instanceof RefusedError)) throw error;
+    if (error.status === 404) {
+      const body = { address, events: bookEvents, startBlock: 0 };
+      await market.ask("PUT /api/v1/events/sources/:name", { params, body });
+    } else if (!isForbidden(error) || !(await hasJobsOf(market, address))) throw error;
+  }
+}
+
+const isForbidden = ({ status }: RefusedError): boolean => status === 401 || status === 403;
+
+/** For callers that may not ask for sources: anyone may see the contract's first job. */
+async function hasJobsOf(market: Market, address: string): Promise<boolean> {
+  const given = { params: { id: "c1" } };
+  const first = await market
+    .ask<{ readonly chain: { readonly book: string } | null }>("GET /api/v1/jobs/:id", given)
+    .catch(() => null);
+  return first?.chain?.book === address;
+}
+
+const knownMsMax = 60_000;
+
+/** Waits until a quorum of members has seen the job on the chain. */
+export async function untilKnown(market: Market, id: string): Promise<void> {
+  const endMs = Date.now() + knownMsMax;
+  for (;;) {
+    try {
+      await market.ask("GET /api/v1/jobs/:id", { params: { id } });
+      return;
+    } catch (error) {
+      if (!(error instanceof RefusedError) || error.status !== 404 || Date.now() > endMs)
+        throw error;
+    }
+    await new Promise((resolve) => setTimeout(resolve, 500));
+  }
+}

@@ -1,0 +1,57 @@
+/** Creates the contract, on any chain, to which the cluster reports how workers did. */
+import { setTimeout as pause } from "node:timers/promises";
+import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { findReputationBook } from "../../contracts/reputationBook.ts";
+import { viemAt } from "../../lib/viem.ts";
+import type { Market } from "../worker/market.ts";
+import { type Account, endow } from "./account.ts";
+import { create } from "./create.ts";
+
+export type Created = {
+  readonly chainId: number;
+  /** The contract's address, for `REPUTATION_BOOK` of the nodes. */
+  readonly book: string;
+  /** The cluster's wallet that writes there. It needs coins for that. */
+  readonly writer: string;
+  readonly owner: string;
+};
+
+const knownMsMax = 30_000;
+const pollMs = 200;
+
+/**
+ * Does nothing if the contract exists.
+ *
+ * @param rpc an endpoint of the chain for the contract
+ * @param owner may name another writer; by default the account that pays
+ */
+export async function createReputationBook(
+  { market, account, rpc }: Parts,
+  owner: string = account.address,
+): Promise<Created> {
+  const writer = await writerOf(market);
+  const chainId = await viemAt(rpc).getChainId();
+  const creation = await findReputationBook(rpc, { chainId, owner, writer });
+  await create({ account, rpc }, "reputation book", creation);
+  await endow({ address: writer }, rpc);
+  return { chainId, book: creation.address, writer, owner };
+}
+
+export type Parts = {
+  readonly market: Pick<Market, "ask">;
+  readonly account: Account;
+  readonly rpc: Endpoint;
+};
+
+/** This may take a while: the leader has to ask its enclave first. */
+async function writerOf(market: Parts["market"]): Promise<string> {
+  const endMs = Date.now() + knownMsMax;
+  while (Date.now() < endMs) {
+    const { wallet } = await market.ask<{ readonly wallet: string | null }>(
+      "POST /api/v1/reputation/wallet",
+    );
+    if (wallet !== null) return wallet;
+    await pause(pollMs);
+  }
+  throw new Error("the cluster has not told the wallet that is to write: try again later");
+}

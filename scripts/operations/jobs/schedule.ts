@@ -1,0 +1,91 @@
+/** Jobs that run again and again: with a reward as runs that are funded ahead, without one by a schedule. */
+import { calendarOf, nextAfter } from "../../../node/src/services/jobs/calendar.ts";
+import type { Schedule } from "../../../node/src/services/jobs/schema.ts";
+import { columns } from "../../lib/columns.ts";
+import { UsageError } from "../../lib/command.ts";
+import type { Market } from "../worker/market.ts";
+import { descriptionOf, filesOf, type Parts, post, type Wanted, type Work } from "./post.ts";
+
+export type Series = { readonly every: string; readonly timeZone: string; readonly times: number };
+export type Scheduled = Omit<Series, "times"> & { readonly name: string; readonly work: Work };
+type Listed = Omit<Schedule, "job" | "timer"> & { readonly name: string };
+
+/** How long members keep the files that a creator signs for, and those that come with the permission. */
+const keptDays = { signed: 30, permitted: 3_650 };
+
+const timeText = (ms: number): string => new Date(ms).toISOString();
+
+/** @returns in seconds @throws UsageError */
+export function startsOf({ every, timeZone, times }: Series, work: Work): readonly number[] {
+  const calendar = calendarOf(every);
+  const starts: number[] = [];
+  for (let afterMs = Date.now(); starts.length < times; ) {
+    const nextMs = calendar && nextAfter(calendar, timeZone, afterMs);
+    if (nextMs === null) throw new UsageError(`--every ${every}: expected a day that exists`);
+    requireFilesKept(work, nextMs / 1_000);
+    starts.push(nextMs / 1_000);
+    afterMs = nextMs;
+  }
+  return starts;
+}
+
+/** @throws UsageError if the job's files would be gone before its deadline */
+export function requireFilesKept({ module, inputs, hours }: Work, start: number): void {
+  const endMs = (start + hours * 3_600) * 1_000;
+  const hasFiles = module !== undefined || inputs.length > 0;
+  if (!hasFiles || endMs <= Date.now() + keptDays.signed * 86_400_000) return;
+  throw new UsageError(
+    `members keep a job's files for ${keptDays.signed} days: expected a deadline by then, got ${timeText(endMs)}`,
+  );
+}
+
+export async function postSeries(
+  parts: Parts,
+  wanted: Wanted,
+  starts: readonly number[],
+  say: (sentence: string) => void,
+) {
+  const jobs = [];
+  for (const notBefore of starts) {
+    const posted = await post(parts, { ...wanted, notBefore }, say);
+    say(`${posted.id} waits until ${timeText(notBefore * 1_000)}`);
+    jobs.push({ ...posted, notBefore });
+  }
+  const text = "Each run is a job of its own, to confirm, cancel and settle.";
+  return { document: { jobs }, text };
+}
+
+export async function schedule(
+  parts: Pick<Parts, "market" | "rpc">,
+  { name, every, timeZone, work }: Scheduled,
+) {
+  const { market } = parts;
+  const files = await filesOf(work);
+  for (const body of files.all.values()) {
+    await market.raw("POST", `/api/v1/content?days=${keptDays.permitted}`, { body });
+  }
+  const job = await descriptionOf(parts, work, files);
+  const body = { when: every, timeZone, withinSeconds: work.hours * 3_600, job };
+  const stored = await market.speak<Listed>("PUT /api/v1/schedules/:name", body, { name });
+  return { document: stored, text: `${name} runs next at ${timeText(stored.nextMs ?? 0)}.` };
+}
+
+export async function listSchedules(market: Pick<Market, "ask">) {
+  const schedules = await market.ask<readonly Listed[]>("GET /api/v1/schedules");
+  const rows = schedules.map(({ name, when, timeZone, nextMs, lastJob, runs, skipped }) => [
+    name,
+    `${when} (${timeZone})`,
+    nextMs === null ? "never" : timeText(nextMs),
+    lastJob ?? "none",
+    String(runs),
+    String(skipped),
+  ]);
+  const table = columns([["name", "when", "next", "last job", "runs", "skipped"], ...rows]);
+  const text = rows.length === 0 ? "There is no schedule." : table.join("\n");
+  return { document: { schedules }, text };
+}
+
+export async function unschedule(market: Pick<Market, "ask">, name: string) {
+  await market.ask("DELETE /api/v1/schedules/:name", { params: { name } });
+  return { document: { name }, text: `${name} posts no more jobs.` };
+}

@@ -1,0 +1,27 @@
+/** Seals variables, so that members can pass them on and only their recipients can read them. */
+import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { signerOfText } from "../../../node/src/chain/signed/signatures.ts";
+import { memberWord } from "../../../node/src/framework/memberWord.ts";
+import { type Env, type Owner, sealEnv, wordOnKey } from "../../../node/src/services/sealedEnv.ts";
+import { readRoster } from "../receipts/roster.ts";
+
+/** The answer of `GET /api/v1/jobs/env-key`. */
+export type Key = { readonly publicKey: string; readonly signature: string };
+
+/** @throws (by rejecting) Error if no member of the contract vouches for the key */
+export async function sealFor(
+  { publicKey, signature }: Key,
+  rpc: Endpoint,
+  env: Env,
+  owner: Owner,
+): Promise<string> {
+  const { service, contract } = owner;
+  const signer = signerOfText(memberWord(service, wordOnKey(owner, publicKey)), signature);
+  const { members } = await readRoster(rpc, contract);
+  if (!members.some(({ wallet, revoked }) => wallet === signer && !revoked)) {
+    throw new Error(
+      `the key to seal variables to: expected the signature of a member of ${contract}, got ${signer}'s`,
+    );
+  }
+  return sealEnv(env, publicKey, owner);
+}

@@ -1,0 +1,147 @@
+/** Shows a creator the state of a job. */
+
+import * as Value from "ox/Value";
+import { RefusedError } from "../../../node/client/index.ts";
+import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { attemptsMax } from "../../../node/src/services/jobs/lifecycle.ts";
+import { columns } from "../../lib/columns.ts";
+import type { Content } from "../worker/content.ts";
+import type { Market } from "../worker/market.ts";
+import { feeOf } from "./book.ts";
+import { pathsOf, type Unwritten, writeResult } from "./result.ts";
+
+export type Shown = {
+  readonly id: string;
+  readonly status: string;
+  readonly creator: string;
+  /** null: its description has not reached the cluster. */
+  readonly kind?: string | null;
+  /** The worker that has the job, or had it last. */
+  readonly worker: string | null;
+  /** In percent. */
+  readonly progress: number;
+  /** The worker's pay, in the token's smallest unit. `token` is null for the chain's own coin. */
+  readonly reward: string;
+  readonly token: string | null;
+  /** When its present state ends by itself, in seconds since the Unix epoch. */
+  readonly endsAt: number;
+  /** CIDs. */
+  readonly result: readonly string[];
+  /** Their paths in `/output`; null: the worker named none. Earlier releases leave it out. */
+  readonly resultNames?: readonly string[] | null;
+  /** Whether it waits for the jobs in `after`, or for `notBefore`, in seconds. */
+  readonly isPostponed?: boolean;
+  readonly after?: readonly string[];
+  readonly afterState?: string;
+  readonly notBefore?: number | null;
+  readonly lastError: string | null;
+  /** Workers that have failed at it, or fallen silent. */
+  readonly failedBy?: readonly string[];
+  readonly disputeReason: string | null;
+  /** `book`: the contract that has its money; `closedIn`: the transaction that paid it out, or null. */
+  readonly chain: { readonly book: string; readonly closedIn: string | null } | null;
+};
+export type Looked = Shown & {
+  /** The job's output; null: not known. */
+  readonly output: string | null;
+  /** The fee in percent of everything that the creator paid; null: the chain does not say. */
+  readonly feePercent: number | null;
+  /** Paths that `--dir` left out; absent if there are none. */
+  readonly unwritten?: readonly Unwritten[];
+};
+
+export const jobOf = (market: Pick<Market, "ask">, id: string): Promise<Shown> =>
+  market.ask<Shown>("GET /api/v1/jobs/:id", { params: { id } });
+
+/** null if no result was submitted with its output. */
+export function outputOf(market: Pick<Market, "ask">, id: string): Promise<string | null> {
+  return market
+    .ask<{ readonly output: string }>("GET /api/v1/jobs/:id/output", { params: { id } })
+    .then((answer) => answer.output)
+    .catch((error: unknown) => {
+      if (error instanceof RefusedError && error.status === 404) return null;
+      throw error;
+    });
+}
+
+type Looking = {
+  readonly market: Pick<Market, "ask">;
+  readonly content: Content;
+  readonly rpc: Endpoint;
+};
+
+/** @param dir folder for the files of the result; without it, none are written */
+export async function look(
+  { market, content, rpc }: Looking,
+  { id, dir, byCid }: { readonly id: string; readonly dir?: string; readonly byCid?: boolean },
+): Promise<Looked> {
+  const job = await jobOf(market, id);
+  const output = await outputOf(market, id);
+  const files = byCid ? { result: job.result } : job;
+  const unwritten = dir === undefined ? [] : await writeResult(content, files, dir);
+  const { chain } = job;
+  const feePercent = chain === null ? 0 : await feeOf(rpc, chain.book, id).catch(() => null);
+  return { ...job, output, feePercent, ...(unwritten.length > 0 && { unwritten }) };
+}
+
+export function textOf(job: Looked): string {
+  const { id, status, worker, progress, reward, token, feePercent } = job;
+  const { lastError, disputeReason, output, unwritten = [] } = job;
+  const paid = token === null ? Value.formatEther(BigInt(reward)) : `${reward} of ${token}`;
+  const rows: readonly (readonly [string, string | null])[] = [
+    ["state", `${status}: ${nextOf(job)}`],
+    ["worker", worker],
+    ["progress", `${progress} %`],
+    [
+      "reward",
+      `${paid}${feePercent ? `, after a fee of ${feePercent} % that votes have set` : ""}`,
+    ],
+    ["last error", lastError],
+    ["dispute", disputeReason],
+    ...pathsOf(job).map(
+      ({ cid, path }) => ["result", path === cid ? cid : `${cid}  ${path}`] as const,
+    ),
+    ...unwritten.map(({ path, reason }) => ["only by CID", `${path}: ${reason}`] as const),
+  ];
+  const known = rows.flatMap(([name, text]) => (text ? [[name, text]] : []));
+  const printed = output === null || output === "" ? [] : ["it printed:", output.trimEnd()];
+  return [id, ...columns(known), ...printed].join("\n");
+}
+
+function awaitedBy({ after = [], afterState, notBefore }: Shown): string {
+  const jobs = after.length === 0 ? [] : [`for ${after.join(", ")} to be ${afterState}`];
+  const time = notBefore ? [`until ${new Date(notBefore * 1_000).toISOString()}`] : [];
+  return [...jobs, ...time].join(" and ");
+}
+
+function nextOf(job: Shown): string {
+  const { id, kind, status, endsAt, chain, failedBy = [] } = job;
+  // A creator can name a deadline that no calendar has.
+  const until = endsAt > 8.64e12 ? "for ever" : `until ${new Date(endsAt * 1_000).toISOString()}`;
+  switch (status) {
+    case "open": {
+      if (kind === null) {
+        return `it has no description yet, so no worker can begin; "job cancel ${id}" calls it off`;
+      }
+      if (job.isPostponed) return `it waits ${awaitedBy(job)}, and can be handed in ${until}`;
+      const turnsOf = (worker: string) => failedBy.filter((each) => each === worker).length;
+      const out = [...new Set(failedBy)].filter((worker) => turnsOf(worker) >= attemptsMax);
+      const other = out.length === 0 ? "" : ` other than ${out.join(", ")}`;
+      return `it waits for a worker${other}, and can be handed in ${until}`;
+    }
+    case "submitted":
+      return `look at the result ${until}; then it is ${chain === null ? "confirmed" : "paid"} unless you dispute it`;
+    case "disputed":
+      return `an arbiter can decide ${until}; then its worker and creator have half of the reward each`;
+    case "confirmed":
+    case "cancelled":
+    case "failed":
+    case "expired":
+      if (chain === null) return "it is over";
+      return chain.closedIn === null
+        ? `"job settle ${id}" moves the money`
+        : `the money was moved in ${chain.closedIn}`;
+    default:
+      return `it can be handed in ${until}`;
+  }
+}

@@ -1,0 +1,76 @@
+/**
+ * Voting tokens and stakes are not bound to a membership contract. So on the same chain the new members follow the old
+ * governance, and nobody has to unstake.
+ */
+import * as Abi from "ox/Abi";
+import type { Address } from "viem";
+import { clusterStakingAbi } from "../../../node/src/chain/abi/governance.abi.ts";
+import { membershipAbi } from "../../../node/src/chain/abi/membership.abi.ts";
+import { versionOf } from "../../contracts/version.ts";
+import { nullIfLacking, viemAt } from "../../lib/viem.ts";
+import { type Cluster, type Source, sourceOf } from "./cluster.ts";
+
+export type Governance = {
+  /** Whether the new cluster takes it over. It does not if it follows another one, or is on another chain. */
+  readonly isKept: boolean;
+  readonly timelock: string;
+  readonly staking: string;
+  /** In the token's smallest unit. */
+  readonly staked: bigint;
+  readonly coolDownDays: number;
+};
+
+type Plan = {
+  readonly governance: Governance | null;
+  /** The sources that the new members do not follow yet, by name. */
+  readonly missing: ReadonlyMap<string, Source>;
+};
+
+const names = ["clustertoken", "staking", "governor", "timelock", "clusterparams"];
+const secondsPerDay = 86_400;
+const timelockAbi = Abi.from(["function getMinDelay() view returns (uint256)"]);
+
+export async function planGovernance(
+  old: Cluster,
+  next: Cluster,
+  isSameChain: boolean,
+): Promise<Plan> {
+  const [wanted, present] = await Promise.all([sourcesOf(old), sourcesOf(next)]);
+  const [staking, timelock] = [wanted.get("staking")?.address, wanted.get("timelock")?.address];
+  if (staking === undefined || timelock === undefined)
+    return { governance: null, missing: new Map() };
+  await versionOf(old.rpc, staking, "ClusterStaking");
+  const { readContract } = viemAt(old.rpc);
+  const contract = { address: staking, abi: clusterStakingAbi };
+  const staked = await readContract({ ...contract, functionName: "totalStaked" });
+  const coolDown = await readContract({ ...contract, functionName: "COOL_DOWN_SECONDS" });
+  const coolDownDays = Number(coolDown) / secondsPerDay;
+  const isKept =
+    isSameChain &&
+    [...present].every(([name, { address }]) => wanted.get(name)?.address === address);
+  return {
+    governance: { isKept, timelock, staking, staked, coolDownDays },
+    missing: new Map([...wanted].filter(([name]) => isKept && !present.has(name))),
+  };
+}
+
+/** A timelock that owns the contract or was offered it, as by `deploy --governed`; null: there is none. */
+export async function timelockBehind({ rpc, contract, owner }: Cluster): Promise<string | null> {
+  const { readContract } = viemAt(rpc);
+  const membership = { address: contract as Address, abi: membershipAbi };
+  const offered = await readContract({ ...membership, functionName: "pendingOwner" });
+  for (const address of [owner as Address, offered]) {
+    const asked = readContract({ address, abi: timelockAbi, functionName: "getMinDelay" });
+    if ((await asked.catch(nullIfLacking)) !== null) return address.toLowerCase();
+  }
+  return null;
+}
+
+async function sourcesOf(cluster: Cluster): Promise<ReadonlyMap<string, Source>> {
+  const found = new Map<string, Source>();
+  for (const name of names) {
+    const source = await sourceOf(cluster, name);
+    if (source !== null) found.set(name, source);
+  }
+  return found;
+}

@@ -1,0 +1,172 @@
+/** Finds the cluster that is meant, and the root that its verifier trusts, from the options and a local cluster. */
+import { readFileSync } from "node:fs";
+import { type Endpoint, rpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import { type OsMeasurements, readOsMeasurements } from "../../../node/src/tee/osMeasurements.ts";
+import { type Certificate, CertificateError } from "../../../node/src/tee/quote/certificates.ts";
+import { readRoot } from "../../../node/src/tee/quote/chainOfTrust.ts";
+import { intelRoot } from "../../../node/src/tee/quote/intelRoot.ts";
+import type { VerifyOptions } from "../../commands/verify/cli.ts";
+import { defaultDataDir } from "../../lib/arguments.ts";
+import { UsageError } from "../../lib/command.ts";
+import { reasonOf } from "../../lib/failure.ts";
+import { recordOfRunning } from "../../local/control/client.ts";
+import { nodeName, rpcUrlOf } from "../../local/node.ts";
+import { findComposeCluster } from "../../target/find.ts";
+import { attestationRoot, layoutOf } from "../../target/layout.ts";
+import { host, nodePortsOf } from "../../target/ports.ts";
+import { type ClusterRecord, readRecord } from "../../target/record.ts";
+import { lineTo, statusSchema } from "./node.ts";
+
+export type Place = {
+  readonly endpoints: readonly Endpoint[];
+  readonly contract: string;
+  /** Whether the caller gave the contract's address, and not the node that was asked. */
+  readonly pinned: boolean;
+  /** The URL of the given node, if there is one. */
+  readonly nodeUrl: string | null;
+  /** Members' names by wallet, as far as they are known. A local cluster's record has them. */
+  readonly nodeNames: ReadonlyMap<string, string>;
+};
+
+export type Trust = {
+  readonly root: Certificate;
+  /** Whether the root is Intel's. Only its owner can vouch for one from a file. */
+  readonly rootIsIntels: boolean;
+  readonly osMeasurements: readonly OsMeasurements[];
+};
+
+/** What the check needs from a cluster of `docker compose up`. */
+type Composed = {
+  readonly endpoint: Endpoint;
+  readonly contract: string;
+  readonly root: Buffer;
+};
+
+/** @returns `null` unless the options mean a cluster of `docker compose up` */
+export async function composedFor(options: VerifyOptions): Promise<Composed | null> {
+  const { rpc, root, dataDir, target, timeoutMs } = options;
+  if (rpc.length > 0 && root !== "dev") return null;
+  // A check changes nothing, so a data directory without a cluster does not rule out Compose.
+  const allowsCompose = dataDir === defaultDataDir || readRecord(layoutOf(dataDir).record) === null;
+  const cluster = await findComposeCluster({ dataDir, allowsCompose }, target);
+  if (cluster === null) return null;
+  const [contract, pem] = await Promise.all([cluster.readContract(), cluster.readRoot()]);
+  return { endpoint: cluster.openChain(timeoutMs), contract, root: pem };
+}
+
+/**
+ * @throws UsageError if a chain or a contract is missing
+ * @throws ChangeError if the local cluster is meant, and does not run
+ * @throws Error if the node that should name its contract does not
+ */
+export async function placeOf(options: VerifyOptions, composed: Composed | null): Promise<Place> {
+  const { target, rpc, timeoutMs } = options;
+  const nodeUrl = target === undefined || target.startsWith("0x") ? null : target;
+  if (composed !== null) {
+    const { endpoint, contract } = composed;
+    const pinned = options.contract ?? contract;
+    return {
+      endpoints:
+        rpc.length === 0 ? [endpoint] : rpc.map((url, at) => rpcEndpoint(url, at, timeoutMs)),
+      contract: pinned,
+      pinned: true,
+      nodeUrl,
+      nodeNames: new Map(),
+    };
+  }
+  const given = nodeUrl === null ? target : options.contract;
+  const local = rpc.length > 0 && given !== undefined ? null : localCluster(options);
+  const rpcUrls = rpc.length > 0 || local === null ? rpc : [runningChain(options)];
+  if (rpcUrls.length === 0) throw new UsageError(missingChain(options));
+  const endpoints = rpcUrls.map((url, at) => rpcEndpoint(url, at, timeoutMs));
+  const pinned = given ?? local?.deployment?.contract;
+  const place = { endpoints, nodeUrl, nodeNames: namesIn(local) };
+  if (pinned !== undefined) return { ...place, contract: pinned, pinned: true };
+  if (nodeUrl === null) throw new UsageError(missingChain(options));
+  return { ...place, contract: await contractNamedBy(nodeUrl, timeoutMs), pinned: false };
+}
+
+function namesIn(local: ClusterRecord | null): Place["nodeNames"] {
+  const nodes = local?.nodes ?? [];
+  return new Map(
+    nodes.flatMap(({ number, wallet }) =>
+      wallet === null ? [] : [[wallet.toLowerCase(), nodeName(number)]],
+    ),
+  );
+}
+
+/** @throws UsageError if a file cannot be used */
+export function trustOf(
+  { root, measurements, dataDir }: VerifyOptions,
+  composed: Composed | null,
+): Trust {
+  const read = () => {
+    if (root === undefined) return readRoot(Buffer.from(intelRoot));
+    if (root !== "dev") return rootIn(root);
+    return composed === null ? rootIn(developmentRoot(dataDir)) : readRoot(composed.root);
+  };
+  return {
+    root: usable(read),
+    rootIsIntels: root === undefined,
+    osMeasurements:
+      measurements === undefined ? [] : usable(() => readOsMeasurements(measurements)),
+  };
+}
+
+function rootIn(file: string): Certificate {
+  const bytes = readFileSync(file);
+  try {
+    return readRoot(bytes);
+  } catch (error) {
+    const reason = error instanceof CertificateError ? `it ${error.message}` : reasonOf(error);
+    throw new Error(`${file} is no root certificate, PEM or DER: ${reason}`, { cause: error });
+  }
+}
+
+/** @throws ChangeError that says how to start the local cluster */
+function runningChain({ dataDir }: VerifyOptions): string {
+  return rpcUrlOf(recordOfRunning(layoutOf(dataDir)).basePort);
+}
+
+function missingChain({ target, dataDir }: VerifyOptions): string {
+  if (target !== undefined) {
+    return `expected --rpc URL, the chain of ${target}: no local cluster in ${dataDir} has it`;
+  }
+  return `there is no local cluster in ${dataDir}: expected a node's URL or a contract's address`;
+}
+
+/** Only for a target that belongs to it: another cluster may be on another chain. */
+function localCluster({ target, dataDir }: VerifyOptions): ClusterRecord | null {
+  const record = readRecord(layoutOf(dataDir).record);
+  if (record?.deployment == null) return null;
+  if (target === undefined || target === record.deployment.contract.toLowerCase()) return record;
+  const url = URL.parse(target);
+  const isLoopback = url?.hostname === host || url?.hostname === "localhost";
+  const ports = record.nodes.map(({ number }) => nodePortsOf(record.basePort, number).http);
+  return isLoopback && ports.includes(Number(url?.port)) ? record : null;
+}
+
+function developmentRoot(dataDir: string): string {
+  const record = readRecord(layoutOf(dataDir).record);
+  if (record !== null) return attestationRoot(record.socketDir);
+  throw new UsageError(
+    `--root dev is a local cluster's, and there is none in ${dataDir}: name its --data-dir, or its COMPOSE_PROJECT_NAME`,
+  );
+}
+
+async function contractNamedBy(nodeUrl: string, timeoutMs: number): Promise<string> {
+  const status = await lineTo(nodeUrl, timeoutMs).ask(statusSchema, "/status");
+  if (status.kind === "none")
+    throw new Error(`${nodeUrl} does not name its contract: ${status.reason}`);
+  const contract = status.value.chain.contract ?? "";
+  if (/^0x[0-9a-fA-F]{40}$/.test(contract)) return contract.toLowerCase();
+  throw new Error(`${nodeUrl} does not know its contract yet; expected one, or --contract ADDRESS`);
+}
+
+function usable<Value>(read: () => Value): Value {
+  try {
+    return read();
+  } catch (error) {
+    throw new UsageError(reasonOf(error), { cause: error });
+  }
+}

@@ -1,0 +1,26 @@
+/** The wallet of a cluster's member, for a worker that runs beside it. */
+
+import type { Signer } from "../../../node/src/services/signed.ts";
+import { readText } from "../../../node/src/textFile.ts";
+import { enclaveAt } from "../../contracts/candidates.ts";
+import { UsageError } from "../../lib/command.ts";
+import { reasonOf } from "../../lib/failure.ts";
+
+const timeoutMs = 10_000;
+
+/** @param secretFile the node's WALLET_SECRET; undefined: it has none @throws UsageError */
+export async function memberAt(endpoint: string, secretFile: string | undefined): Promise<Signer> {
+  try {
+    const walletSecret = secretFile === undefined ? null : secretIn(secretFile);
+    return (await enclaveAt({ endpoint, timeoutMs, walletSecret })).wallet;
+  } catch (error) {
+    throw new UsageError(`--agent ${endpoint}: ${reasonOf(error)}`);
+  }
+}
+
+/** A worker makes no new secret if the file is missing: that would be another wallet's. */
+function secretIn(file: string): string {
+  const text = readText(file).trim();
+  if (/^[0-9a-f]{64}$/.test(text)) return text;
+  throw new Error(`expected 64 lower-case hex digits in ${file}`);
+}

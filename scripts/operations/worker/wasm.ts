@@ -1,0 +1,93 @@
+/**
+ * Runs jobs as WebAssembly modules with WASI, each in a process of its own.
+ *
+ * Safety assumes: V8 keeps a module to the functions that it is given. These reach only files in memory, and no
+ * network. Node.js's permissions bound the process around them, and no job can change their settings.
+ */
+import { writeFileSync } from "node:fs";
+import { readFile, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { type Spawned, spawned } from "./child.ts";
+import type { Content } from "./content.ts";
+import { noteProcess } from "./folders.ts";
+import { outputMax } from "./output.ts";
+import type { Ended, Program, Running, Task } from "./program.ts";
+
+const main = fileURLToPath(new URL("./wasmMain.js", import.meta.url));
+const library = fileURLToPath(
+  new URL("../../commands", import.meta.resolve("@bjorn3/browser_wasi_shim")),
+);
+const watchMs = 200;
+/** Memory that Node.js itself needs. */
+const ownMb = 128;
+
+export function wasmProgram(content: Content): Program {
+  return {
+    async start(task, signal) {
+      const { module } = task.description;
+      if (module === undefined) throw new Error("the job names no module");
+      await writeFile(join(task.folder, "module.wasm"), await content.fetch(module, signal));
+      return startModule(task);
+    },
+  };
+}
+
+function startModule({ description, env, folder, output, onOutput }: Task): Running {
+  const { command, requirements } = description;
+  const variables = Object.entries(env).map(([name, value]) => `${name}=${value}`);
+  const run = { args: command, env: variables, outputMax };
+  writeFileSync(join(folder, "task.json"), JSON.stringify(run), { mode: 0o600 });
+  const readable = [folder, main, library].map((path) => `--allow-fs-read=${path}`);
+  const allowed = [...readable, `--allow-fs-write=${output}`];
+  const args = [
+    "--permission",
+    "--allow-worker",
+    ...allowed,
+    "--no-warnings",
+    main,
+    folder,
+    output,
+    `${process.pid}`,
+  ];
+  const child = spawned(process.execPath, args, {}, onOutput);
+  noteProcess({ folder }, child.pid);
+  const mbMax = requirements.memoryMb + ownMb;
+  const watching = keepWithin(child, mbMax);
+  return {
+    ended: endedWithin(child, watching, mbMax),
+    progress: child.progress,
+    pause: async (isPaused) => child.signal(isPaused ? "SIGSTOP" : "SIGCONT"),
+    async stop() {
+      child.signal("SIGKILL");
+      await child.ended;
+    },
+  };
+}
+
+type Watching = { readonly timer: NodeJS.Timeout; isBeyond: boolean };
+
+/** Node.js can limit its heap, but a module's memory is not in it. */
+function keepWithin(child: Spawned, mbMax: number): Watching {
+  const look = async () => {
+    const mb = await residentMb(child.pid).catch(() => 0);
+    if (mb <= mbMax) return;
+    watching.isBeyond = true;
+    child.signal("SIGKILL");
+  };
+  const watching: Watching = { timer: setInterval(look, watchMs), isBeyond: false };
+  return watching;
+}
+
+async function endedWithin(child: Spawned, watching: Watching, mbMax: number): Promise<Ended> {
+  const ended = await child.ended;
+  clearInterval(watching.timer);
+  if (!watching.isBeyond) return ended;
+  return { exitCode: 137, output: `${ended.output}\nit took more than ${mbMax} MB of memory` };
+}
+
+/** 0 if the system doesn't tell it as Linux does. */
+async function residentMb(pid: number | undefined): Promise<number> {
+  const status = await readFile(`/proc/${pid}/status`, "utf8");
+  return Number(/^VmRSS:\s+(\d+) kB$/m.exec(status)?.[1] ?? 0) / 1_024;
+}

@@ -1,0 +1,33 @@
+import { expect, test } from "vitest";
+import { createChanges, type Event } from "../../../../../scripts/lab/chaos/judge/changes.ts";
+
+const put = (revision: number, key = "a", value = "1"): Event => ({ revision, key, value });
+/** The answers of several watches, each answer an array of events. */
+const wrongIn = (...watches: readonly (readonly (readonly Event[])[])[]) => {
+  const changes = createChanges();
+  watches.forEach((answers, nth) => {
+    const follower = changes.follow(`watch ${nth}`, 1);
+    for (const events of answers) follower.take(events, 0);
+  });
+  return changes.wrong;
+};
+
+test("each revision once, in order, and the same to everybody, is right", () => {
+  const [two, three] = [[put(2), put(2, "b")], [put(3)]];
+  expect(wrongIn([two, three], [[...two, ...three]])).toEqual([]);
+});
+
+test.each([
+  ["a gap", [[put(2)], [put(4)]], "watch 0 was told 4 after 2"],
+  ["a duplicate", [[put(2)], [put(2), put(3)]], "watch 0 was told 2 after 2"],
+  ["a revision in two answers", [[put(2)], [put(2, "b")]], "watch 0 was told 2 after 2"],
+  ["an older one", [[put(2), put(3), put(2)]], "watch 0 was told 2 after 3"],
+])("%s is found", (_what, answers, text) => {
+  expect(wrongIn(answers)).toContain(text);
+});
+
+test("two that are told different things of one revision are found", () => {
+  expect(wrongIn([[put(2)]], [[put(2, "a", "other")]])).toEqual([
+    'watch 1 was told [{"key":"a","value":"other"}] of 2, another [{"key":"a","value":"1"}]',
+  ]);
+});

@@ -1,0 +1,32 @@
+import { expect, test } from "vitest";
+import {
+  availabilityOf,
+  deploymentFaults,
+} from "../../../../../scripts/lab/chaos/judge/deploymentHistory.ts";
+import { judge } from "../../../../../scripts/lab/chaos/judge/judge.ts";
+import { good } from "./history.ts";
+
+const requests = [true, true, false, true].map((answered, atNs) => ({ atNs, answered }));
+const deployment = { wanted: 2, running: 2, left: [], unasked: [], requests };
+
+test("a third copy, a missing one and what is left behind are found", () => {
+  expect(deploymentFaults(deployment)).toEqual({ violations: [], unknown: [] });
+  const broken = { ...deployment, running: 3, left: ["shop/1-0 abc"] };
+  expect(judge({ ...good, deployment: broken }).findings.map(({ text }) => text)).toEqual([
+    "3 of it run in the end, not 2",
+    "shop/1-0 abc was left behind",
+  ]);
+  expect(deploymentFaults({ ...deployment, running: 1 }).violations).toHaveLength(1);
+});
+
+test("what no member was there to deploy, or to remove, tells nothing of the members", () => {
+  const unasked = ["deployment", "removal"] as const;
+  expect(deploymentFaults({ ...deployment, running: 0, left: ["shop/1-0"], unasked })).toEqual({
+    violations: [],
+    unknown: ["no member took the deployment", "no member took the removal"],
+  });
+});
+
+test("its availability is the share of requests that some replica answered", () => {
+  expect(availabilityOf(deployment)).toBe("a deployment answered 3 of 4 requests (75.00 %)");
+});

@@ -1,0 +1,122 @@
+import { expect, test } from "vitest";
+import type { Happening, Job } from "../../../../../node/src/services/jobs/schema.ts";
+import { noTotals } from "../../../../../node/src/services/jobs/totals.ts";
+import type { Change, Worker } from "../../../../../node/src/services/workers/schema.ts";
+import {
+  bookFaults,
+  fenceFaults,
+  type Holding,
+  type JobBooks,
+  type JobHistory,
+  lostJobs,
+} from "../../../../../scripts/lab/chaos/judge/jobHistory.ts";
+import { emptyBooks } from "./history.ts";
+
+const [creator, worker] = ["0xc1", "0xa1"];
+const claim = (fence: number, invoked: number, job = "j1"): Holding => {
+  return { job, fence, invoked, returned: invoked + 1 };
+};
+const row = (from: string | null, to: string, event: string) =>
+  ({ from, to, event, worker }) as Happening;
+const job = (given: Partial<Job>) =>
+  ({ id: "j1", creator, worker, endsAt: 20, leaseEndsMs: null, events: 2, ...given }) as Job;
+
+/** One finished job, and one that waits. */
+const books: JobBooks = {
+  ...emptyBooks,
+  chainNow: 10,
+  nowMs: 10_000,
+  totals: { ...noTotals, jobs: 2, attempts: 1, byStatus: { confirmed: 1, open: 1 } },
+  jobs: new Map([
+    ["j1", job({ status: "confirmed" })],
+    ["j2", job({ id: "j2", status: "open", worker: null, events: 1 })],
+  ]),
+  history: new Map([
+    ["j1/000001", row(null, "running", "claimed")],
+    ["j1/000002", row("running", "confirmed", "confirmed")],
+    ["j2/000001", row(null, "open", "created")],
+  ]),
+  workers: new Map([[worker, { address: worker, reputation: 520, jobsCompleted: 1 } as Worker]]),
+  changes: new Map([
+    [`${worker}/1`, { delta: 500 } as Change],
+    [`${worker}/2`, { delta: 20 } as Change],
+  ]),
+};
+const good: JobHistory = {
+  created: [{ id: "j1", creator }],
+  claims: [claim(7, 0)],
+  submissions: [claim(7, 2)],
+  endings: [{ id: "j1", status: "confirmed" }],
+  books,
+};
+
+const withBooks = (given: Partial<JobBooks>): JobHistory => {
+  return { ...good, books: { ...books, ...given } };
+};
+const withRow = (id: string, its: Happening) =>
+  withBooks({ history: new Map([...books.history, [id, its]]) });
+
+const nothing = { violations: [], unknown: [] };
+
+test("a market that kept its word is found to have", () => {
+  expect(lostJobs(good)).toEqual(nothing);
+  expect(bookFaults(good)).toEqual(nothing);
+  expect(fenceFaults(good)).toEqual([]);
+});
+
+test("a job that was taken is there, and stays as it ended", () => {
+  const lost = { ...good, created: [{ id: "j3", creator }] };
+  expect(lostJobs(lost).violations).toEqual(["j3 was taken from 0xc1, and is not there"]);
+  const other = { ...good, endings: [{ id: "j1", status: "failed" }] };
+  expect(lostJobs(other).violations).toEqual(["j1 was failed, and is confirmed"]);
+});
+
+test("a job ends once, and its history leaves nothing out", () => {
+  const twice = withRow("j1/000001", row(null, "running", "claimed"));
+  const ended = withRow("j1/000001", row(null, "confirmed", "confirmed"));
+  expect(lostJobs(twice).violations).toEqual([]);
+  expect(lostJobs(ended).violations).toEqual([
+    "j1 has gaps in its history of 2 rows",
+    "j1 is confirmed, and ended 2 times",
+  ]);
+});
+
+test("no job outlives its deadline, and no claim its lease", () => {
+  expect(lostJobs(withBooks({ chainNow: 20 })).violations).toEqual([
+    "j2 is open still: its time was over at 20",
+  ]);
+  const silent = job({ id: "j2", status: "open", events: 1, leaseEndsMs: 9_000 });
+  const jobs = new Map([...books.jobs, ["j2", silent]]);
+  expect(lostJobs(withBooks({ jobs })).violations).toHaveLength(1);
+});
+
+test("where no node says what it holds, nobody knows", () => {
+  const silent = { ...good, books: { unseen: "node1: client.timeout" } };
+  const unknown = ["no node said what it holds of jobs (node1: client.timeout)"];
+  expect(lostJobs(silent)).toEqual({ violations: [], unknown });
+  expect(bookFaults(silent)).toEqual({ violations: [], unknown });
+});
+
+test("fences only grow, and a result counts under the last one alone", () => {
+  expect(fenceFaults({ ...good, claims: [claim(7, 0), claim(6, 5)], submissions: [] })).toEqual([
+    "j1 had version 7 before 6 was asked for",
+  ]);
+  const late = { ...good, claims: [claim(7, 0), claim(9, 2)], submissions: [claim(7, 5)] };
+  expect(fenceFaults(late)).toEqual(["j1 was submitted under 7, after 9 was given"]);
+  const twice = { ...good, submissions: [claim(7, 2), claim(7, 5)] };
+  expect(fenceFaults(twice)).toEqual(["j1 was submitted under 7 and 7"]);
+});
+
+test("reputation, jobs done and totals are what the histories come to", () => {
+  const its = { address: worker, reputation: 540, jobsCompleted: 2 } as Worker;
+  expect(bookFaults(withBooks({ workers: new Map([[worker, its]]) })).violations).toEqual([
+    "0xa1 has the reputation 540, by its history 520",
+    "0xa1 is said to have done 2 jobs, and did 1",
+  ]);
+  expect(
+    bookFaults(withBooks({ totals: { ...noTotals, jobs: 2, attempts: 1 } })).violations,
+  ).toEqual([
+    "the totals say undefined for confirmed, the history 1",
+    "the totals say undefined for open, the history 1",
+  ]);
+});

@@ -1,0 +1,28 @@
+import { expect, test } from "vitest";
+import type { Change } from "../../../../../scripts/lab/chaos/judge/changes.ts";
+import { brokenLeases } from "../../../../../scripts/lab/chaos/judge/leases.ts";
+
+const gone = (...keys: readonly string[]): readonly Change[] =>
+  keys.map((key) => ({ key, value: null }));
+const lease = { name: "lease 1", keys: ["a", "b"], keptUntil: 100 };
+/** @param ends for each revision: when the watch reported it, and the deleted keys */
+const broken = (ends: readonly (readonly [at: number, changes: readonly Change[]])[]) => {
+  const observed = new Map(ends.map(([at, changes], nth) => [nth + 2, { at, changes }]));
+  return brokenLeases([lease], { observed }, 200);
+};
+
+test("a lease that ends in its time, at once, is right", () => {
+  expect(broken([[100, gone("a", "b", "c")]])).toEqual([]);
+});
+
+test("one that ends early, in parts, or never is found", () => {
+  expect(broken([[90, gone("a", "b")]])).toEqual(["lease 1 ended 10 too early, at revision 2"]);
+  expect(
+    broken([
+      [100, gone("a")],
+      [101, gone("b")],
+    ]),
+  ).toEqual(["the keys of lease 1 went at 2 and 3"]);
+  expect(broken([[100, gone("a")]])).toEqual(["the keys of lease 1 went at 2 and never"]);
+  expect(broken([[100, gone("c")]])).toEqual(["lease 1 never ended"]);
+});

@@ -1,0 +1,116 @@
+import { expect, test } from "vitest";
+import type { Change } from "../../../../../scripts/lab/chaos/judge/changes.ts";
+import {
+  faultsIn,
+  type Held,
+  type StoreHistory,
+  type StoreOperation,
+  type Transaction,
+} from "../../../../../scripts/lab/chaos/judge/storeHistory.ts";
+
+const put = (key: string, value: string): Change => ({ key, value });
+const held = (key: string, value: string, modRevision: number): Held => ({
+  key,
+  value,
+  modRevision,
+});
+
+type Given = Partial<Omit<Transaction, "id">> & {
+  readonly at: readonly [invoked: number, returned: number];
+  /** null if there was no answer. */
+  readonly said: StoreOperation["output"];
+};
+
+function operation(id: string, { at: [invoked, returned], said, ...given }: Given): StoreOperation {
+  const guard = { key: "k/a", modRevision: 0 };
+  return { input: { id, guard, puts: [], deletes: [], ...given }, output: said, invoked, returned };
+}
+
+const first = operation("first", {
+  puts: ["k/a", "k/b"],
+  at: [0, 10],
+  said: { revision: 2, succeeded: true, held: [held("k/a", "first", 2), held("k/b", "first", 2)] },
+});
+const second = operation("second", {
+  guard: { key: "k/a", modRevision: 2 },
+  puts: ["k/a"],
+  deletes: ["k/b"],
+  at: [5, Number.POSITIVE_INFINITY],
+  said: null,
+});
+const reading = operation("reading", {
+  at: [20, 30],
+  said: { revision: 4, succeeded: false, held: [held("k/a", "second", 3)] },
+});
+
+/** Two writes, one of them without an answer, and one read. Revision 4 comes from somebody else. */
+const good: StoreHistory = {
+  prefix: "k/",
+  operations: [first, second, reading],
+  refused: new Set(["never"]),
+  observed: new Map([
+    [2, { at: 0, changes: [put("k/a", "first"), put("k/b", "first")] }],
+    [3, { at: 0, changes: [{ key: "k/b", value: null }, put("k/a", "second")] }],
+    [4, { at: 0, changes: [put("counter", "7")] }],
+  ]),
+};
+
+const answering = (to: StoreOperation, output: Partial<StoreOperation["output"]>) => ({
+  ...good,
+  operations: good.operations.map((each) =>
+    each === to && each.output !== null ? { ...each, output: { ...each.output, ...output } } : each,
+  ),
+});
+const telling = (revision: number, changes: readonly Change[]) => ({
+  ...good,
+  observed: new Map([...good.observed, [revision, { at: 0, changes }]]),
+});
+
+test("what one copy could have shown is right", () => {
+  expect(faultsIn(good)).toEqual([]);
+});
+
+test("an answer that is older than what was known before it was asked for is found", () => {
+  const stale = { revision: 1, succeeded: true, held: [] };
+  const wrong = faultsIn({
+    ...answering(reading, stale),
+    observed: new Map([...telling(1, []).observed]),
+  });
+  expect(wrong).toEqual(["first (to 2) ended before reading (from 1) began"]);
+});
+
+test("a guard that was not kept to is found, in answers and in what was written", () => {
+  expect(faultsIn(answering(reading, { succeeded: true }))).toEqual([
+    "reading was told yes against its guard, at 4",
+  ]);
+  const blind = { ...second, input: { ...second.input, guard: { key: "k/b", modRevision: 0 } } };
+  expect(faultsIn({ ...good, operations: [first, blind, reading] })).toEqual([
+    expect.stringMatching(/^second left .* at 3, after /),
+  ]);
+});
+
+test("half a transaction is found", () => {
+  expect(faultsIn(telling(3, [put("k/a", "second")]))).toContainEqual(
+    expect.stringMatching(/^second left /),
+  );
+});
+
+test("what was written twice, after a refusal, or by nobody is found", () => {
+  expect(faultsIn(telling(5, [put("k/a", "second")]))).toEqual(["second wrote 3, and 5 again"]);
+  expect(faultsIn(telling(5, [put("k/a", "never")]))).toEqual([
+    "never was refused for good, but wrote revision 5",
+  ]);
+  expect(faultsIn(telling(5, [put("k/a", "who")]))).toEqual(["nobody asked for who at 5"]);
+  expect(faultsIn(telling(5, [{ key: "k/a", value: null }]))).toEqual([
+    "nobody asked for the deletions at 5",
+  ]);
+});
+
+test("an acknowledged write that no watch tells is found", () => {
+  expect(faultsIn(telling(2, [put("counter", "1")]))).toContain(
+    "first was told yes at 2: the watches say otherwise",
+  );
+  expect(faultsIn(answering(first, { revision: 9 }))).toContain(
+    "no watch told the revision that first was answered with",
+  );
+});

@@ -1,0 +1,123 @@
+/** If something could not be observed, for example on a busy machine, this is neither a violation nor a success. */
+import { expect, test } from "vitest";
+import type { Evidence } from "../../../../../scripts/lab/chaos/judge/evidence.ts";
+import { judge } from "../../../../../scripts/lab/chaos/judge/judge.ts";
+import { describeJudgement, verdictOf } from "../../../../../scripts/lab/chaos/report/summary.ts";
+import { good, increment, read, strike } from "./history.ts";
+
+const timeout = { unseen: "client.timeout" };
+
+/** @returns what remains unknown about a run without violations */
+function unknownIn(given: Partial<Evidence>): readonly string[] {
+  const { findings, unknown } = judge({ ...good, ...given });
+  expect(findings).toEqual([]);
+  return unknown.map(({ check, text }) => `${check}: ${text}`);
+}
+
+test("a node that could not be asked is named, with the reason", () => {
+  const [first, ...others] = good.finals;
+  if (first === undefined) throw new Error("there are three");
+  expect(unknownIn({ finals: [{ node: "node1", ...timeout }, ...others] })).toEqual([
+    "states equal: node1 could not be asked what it holds (client.timeout)",
+  ]);
+  expect(unknownIn({ finals: [{ ...first, checkpoint: null }, ...others] })).toEqual([
+    "states equal: node1: checkpoint none; node2: 4 log 0x11 state 0x22: these cannot be compared",
+  ]);
+});
+
+test("a node that lags behind in a cluster without a leader may hold the same", () => {
+  const finals = good.finals.map((final, at) => (at === 2 ? { ...final, appliedIndex: 5 } : final));
+  const { findings, unknown } = judge({ ...good, finals, stuck: "after kill: no leader" });
+  expect(findings.map(({ check }) => check)).toEqual(["well again after each fault"]);
+  expect(unknown).toContainEqual({
+    check: "states equal",
+    text: "node3 ends at 5, others at 6",
+  });
+});
+
+test("an acknowledged write may be in the part of a log that was not read", () => {
+  const operations = [...good.operations, increment(9, [96, 120], { value: 44, index: 7 })];
+  const why = "the log of node 3 could not be read to its end (client.timeout)";
+  expect(unknownIn({ operations, unread: [{ node: 2, ...timeout }] })).toEqual([
+    `no acknowledged write lost: 1 of the acknowledged writes, as of entry 7 or later: ${why}`,
+    `each write at most once: what entries from 7 on did: ${why}`,
+    `logs equal: ${why}`,
+  ]);
+  expect(judge({ ...good, operations }).findings).toHaveLength(1);
+});
+
+test("what follows an entry that no node showed was not checked", () => {
+  const entries = good.entries.filter(({ index }) => index !== 6);
+  const gap = entries.filter(({ index }) => index !== 5);
+  const told = unknownIn({
+    entries: [...gap, { ...good.entries[5], index: 6 } as (typeof entries)[number]],
+    operations: good.operations.filter(({ id }) => id !== 30),
+  });
+  expect(told).toEqual([
+    "each write at most once: what entries from 5 on did: no node showed entry 5",
+    "reads show a state there was: 2 of the reads, as of entry 5 or later: no node showed entry 5",
+    "logs equal: no node showed entry 5",
+  ]);
+});
+
+test("what watches were not told may have happened all the same", () => {
+  const guard = { key: "k", modRevision: 0 };
+  const answered = {
+    input: { id: "late", guard, puts: [], deletes: [] },
+    output: { revision: 9, succeeded: true, held: [] },
+    invoked: 1,
+    returned: 2,
+  };
+  const lease = { name: "lease 1", keys: ["a"], keptUntil: 5 };
+  const store = { ...good.store, operations: [answered], leases: [lease] };
+  expect(judge({ ...good, store }).findings).toHaveLength(2);
+  const untold = "the watch of node2 was told up to revision 0 of 9";
+  expect(unknownIn({ store: { ...store, untold } })).toEqual([
+    `transactions linearizable: 1 of the transactions, after revision 0, which no watch told: ${untold}`,
+    `watches tell each revision once: ${untold}`,
+    `leases keep their time, and end at once: the end of 1 of the leases, which no watch told: ${untold}`,
+  ]);
+});
+
+test("a machine that leaves no time for the nodes tells nothing of how long they take", () => {
+  const fault = strike({ startedNs: 10e9, healNs: 20e9, healedNs: 20e9, writesGoOn: true });
+  const run = { strikes: [fault], stuck: "after kill: node1 does not answer" };
+  const spans = (share: number) =>
+    [0, 1, 2].map((at) => {
+      return { fromNs: at * 10e9, toNs: (at + 1) * 10e9, waitedNs: share * 10e9 };
+    });
+  expect(judge({ ...good, ...run, processor: spans(0.3) }).findings).toHaveLength(2);
+  const why =
+    "the machine was too busy to tell: meanwhile chaos itself waited 80 % of the time for a processor";
+  expect(unknownIn({ ...run, processor: spans(0.8) })).toEqual([
+    "each write at most once: what entries from 7 on did: the cluster was not well in the end",
+    `writes go on where promised: fault 1, kill: no write for 10.0 s; ${why}`,
+    `well again after each fault: after kill: node1 does not answer; ${why}`,
+  ]);
+});
+
+test("a fault that could not be healed tells nothing of what the cluster does after it", () => {
+  const strikes = [strike({ name: "chain-stop", unhealed: "anvil did not start" })];
+  expect(unknownIn({ strikes, stuck: "after chain-stop: anvil did not start" })).toContain(
+    "well again after each fault: chain-stop could not be healed: anvil did not start",
+  );
+});
+
+test("a chain that does not answer tells nothing of its mandates", () => {
+  expect(unknownIn({ mandates: timeout })).toEqual([
+    "mandates in order on-chain: the chain could not be asked (client.timeout)",
+  ]);
+});
+
+test("people and programs are told that something is not known, and no more", () => {
+  const judgement = judge({ ...good, mandates: timeout });
+  expect(verdictOf(judgement)).toBe("unknown");
+  const lines = describeJudgement(judgement);
+  expect(lines.filter((line) => line.startsWith("  NOT KNOWN"))).toHaveLength(1);
+  expect(lines.join("\n")).not.toMatch(/VIOLATED|FAILED|PASSED/);
+  expect(verdictOf(judge(good))).toBe("passed");
+  const wrong = read(2_000, [95, 99], { kind: "local-read", value: 1, index: 3 });
+  const both = judge({ ...good, mandates: timeout, operations: [...good.operations, wrong] });
+  expect(verdictOf(both)).toBe("failed");
+  expect(describeJudgement(both).join("\n")).toMatch(/VIOLATED.*FAILED:.*Not everything/s);
+});

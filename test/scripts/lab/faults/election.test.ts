@@ -1,0 +1,105 @@
+import { expect, test } from "vitest";
+import {
+  collectElection,
+  formatStep,
+  watchForNewLeader,
+} from "../../../../scripts/lab/faults/election.ts";
+import type { Observation } from "../../../../scripts/lab/observation.ts";
+import { serveHttp } from "../../../support/servers.ts";
+import {
+  down,
+  leading,
+  nodeSight,
+  wellObservation,
+  withNode,
+} from "../../commands/fault/observations.ts";
+
+const minuteMs = 60_000;
+const faultMs = Date.now() - 60 * minuteMs;
+
+type Event = readonly [minutesAfterFault: number, event: string, message: string];
+
+/** A member with these events, or without the field as in earlier releases. */
+async function member(number: number, events: readonly Event[] | null, clockAheadMs = 0) {
+  const electionEvents = events?.map(([minutes, event, message]) => {
+    return { timeMs: faultMs + minutes * minuteMs + clockAheadMs, event, message };
+  });
+  const url = await serveHttp((_, response) => {
+    response.end(JSON.stringify({ timeMs: Date.now() + clockAheadMs, electionEvents }));
+  });
+  return nodeSight(number, { url });
+}
+
+async function stepsOf(...nodes: Observation["nodes"]) {
+  const steps = await collectElection({ nodes, head: 7 }, faultMs, null);
+  return steps.map(
+    ({ afterMs, member: name, message }) => `${Math.round(afterMs / minuteMs)} ${name} ${message}`,
+  );
+}
+
+test("the members' events since the fault are merged by time, and a new leader is reported once", async () => {
+  const node2 = await member(2, [
+    [-5, "new-leader", "node1 leads"],
+    [2, "voted", "votes for node2"],
+    [4, "new-leader", "node2 leads"],
+  ]);
+  const node3 = await member(3, [
+    [3, "voted", "votes for node2"],
+    [5, "new-leader", "node2 leads"],
+  ]);
+  expect(await stepsOf(nodeSight(1, down), node2, node3)).toEqual([
+    "2 node2 votes for node2",
+    "3 node3 votes for node2",
+    "4 node2 node2 leads",
+  ]);
+});
+
+test.each([-30, 30])("a member's clock that is off by %d minutes is corrected", async (minutes) => {
+  const events: readonly Event[] = [
+    [-5, "new-leader", "node1 leads"],
+    [2, "suspected", "node1 is silent"],
+  ];
+  expect(await stepsOf(await member(2, events, minutes * minuteMs))).toEqual([
+    "2 node2 node1 is silent",
+  ]);
+});
+
+test("members of earlier releases and unreachable ones add no steps", async () => {
+  const url = await serveHttp(({ socket }) => socket.destroy());
+  expect(await stepsOf(await member(2, null), nodeSight(3, { url }))).toEqual([]);
+});
+
+test("the voters are awaited if the new leader serves before they are logged", async () => {
+  const events = [
+    { timeMs: faultMs + minuteMs, event: "voted", message: "voted for node2" },
+    { timeMs: faultMs + 3 * minuteMs, event: "new-leader", message: "node2 leads" },
+  ];
+  let logged = 0;
+  const url = await serveHttp((_, response) => {
+    response.end(JSON.stringify({ timeMs: Date.now(), electionEvents: events.slice(0, ++logged) }));
+  });
+  const serving = { afterMs: 2 * minuteMs, member: "node2", event: "serving", message: "serves" };
+  const steps = await collectElection(
+    { nodes: [nodeSight(2, { url })], head: 7 },
+    faultMs,
+    serving,
+  );
+  expect(steps.map(formatStep)).toEqual([
+    "[60.0 s] node2: voted for node2",
+    "[120.0 s] node2: serves",
+    "[180.0 s] node2 leads",
+  ]);
+});
+
+test("a new leader is reported only once it serves", async () => {
+  let checks = 0;
+  const url = await serveHttp((request, response) => {
+    if (request.url === "/health" && ++checks < 3) response.statusCode = 503;
+    response.end(JSON.stringify(leading(2, 2)));
+  });
+  const before = withNode(withNode(wellObservation, 2, { url }), 3, down);
+  expect(await watchForNewLeader(before, faultMs, AbortSignal.abort())).toBeNull();
+  const step = await watchForNewLeader(before, faultMs, new AbortController().signal);
+  expect(step).toMatchObject({ member: "node2", event: "serving" });
+  expect(checks).toBeGreaterThanOrEqual(3);
+});

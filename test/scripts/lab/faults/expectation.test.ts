@@ -1,0 +1,130 @@
+import { expect, test } from "vitest";
+import {
+  afterCuts,
+  afterPartition,
+  afterReturn,
+  allThatRun,
+  whateverBecomesOf,
+  withoutThese,
+} from "../../../../scripts/lab/faults/expectation.ts";
+import { missingIn } from "../../../../scripts/lab/faults/reaction.ts";
+import { agentlessMark, cutOffMark } from "../../../../scripts/lab/observation.ts";
+import {
+  down,
+  following,
+  leading,
+  wellObservation,
+  withNode,
+} from "../../commands/fault/observations.ts";
+
+const paused = { ...down, process: "paused", trouble: "paused" } as const;
+const lonely = withNode(withNode(wellObservation, 1, down), 2, down);
+
+test("one that is started again is expected back among those that run on", () => {
+  const killed = withNode(wellObservation, 1, down);
+  expect(afterReturn("restart", [1], killed)).toMatchObject({
+    sides: [[2, 3, 1]],
+    leader: null,
+    note: null,
+  });
+  expect(afterReturn("wipe", [3], wellObservation).sides).toEqual([[1, 2, 3]]);
+});
+
+test("no service is expected where too few have run on, and who is missing is named", () => {
+  const { sides, note } = afterReturn("restart", [1], lonely);
+  expect(sides).toEqual([[1], [3]]);
+  expect(note).toContain("a cold start needs every member: node2 is down");
+  expect(
+    missingIn(
+      withNode(lonely, 1, { process: "runs", status: following(3, 1), trouble: "recovering" }),
+      {
+        sides,
+        doubtful: [],
+        leader: null,
+      },
+    ),
+  ).toBe("node3 has not noticed yet that it has no quorum");
+});
+
+test("once every member runs, service is expected again", () => {
+  expect(afterReturn("restart", [1, 2], lonely)).toMatchObject({ sides: [[3, 1, 2]], note: null });
+});
+
+test("a member that only stood still has not lost what it knew", () => {
+  const still = withNode(withNode(wellObservation, 1, paused), 2, paused);
+  expect(afterReturn("resume", [1], still)).toMatchObject({ sides: [[3, 1]], note: null });
+  expect(afterReturn("restart", [1], still).note).toContain("node2 is paused");
+});
+
+test("too few to be a quorum are expected to refuse, and a person is told so", () => {
+  const all = withNode(lonely, 3, down);
+  const note = expect.stringContaining("it takes 2 of 3 members, running together: 1;");
+  expect(afterReturn("restart", [1], all)).toMatchObject({ sides: [[1]], note });
+  expect(withoutThese([1, 2], wellObservation)).toMatchObject({ sides: [[3]], note });
+  expect(withoutThese([1], wellObservation).note).toBeNull();
+  expect(withoutThese([1, 2, 3], wellObservation).note).toContain("together: 0;");
+  expect(afterPartition([1], withNode(wellObservation, 2, down), false)).toMatchObject({ note });
+  expect(whateverBecomesOf([1, 2, 3], wellObservation).note).toBeNull();
+});
+
+test("who is cut off one way has no side: it may follow or not", () => {
+  expect(afterPartition([1], wellObservation, false).sides).toEqual([[1], [2, 3]]);
+  expect(afterPartition([1], wellObservation, true).sides).toEqual([[2, 3]]);
+});
+
+test("where single links are cut, their ends may be served or not, and the others are", () => {
+  expect(afterCuts([1], wellObservation)).toMatchObject({ sides: [[2, 3]], doubtful: [1] });
+  const cut = withNode(wellObservation, 2, {
+    marks: [{ text: "not heard by node3", hampers: true }],
+  });
+  expect(afterCuts([1], cut)).toMatchObject({ sides: [[3]], doubtful: [1, 2] });
+});
+
+test("nothing is expected of the targets, nor of nodes that were cut off or recovering before", () => {
+  const trouble = "no active leader is known";
+  const recovering = { ...following(1, 1), role: "recovering" } as const;
+  for (const change of [{ marks: [cutOffMark] }, { status: recovering }]) {
+    const troubled = withNode(wellObservation, 3, { trouble, ...change });
+    expect(withoutThese([1], troubled)).toMatchObject({ sides: [[2]], doubtful: [] });
+    expect(whateverBecomesOf([1], troubled)).toMatchObject({ sides: [[2]], doubtful: [1] });
+  }
+});
+
+test("a follower that only lagged before the leader's death is expected to elect another", () => {
+  const trouble = "the leader was heard last 2000 ms ago";
+  expect(withoutThese([1], withNode(wellObservation, 3, { trouble })).sides).toEqual([[2, 3]]);
+});
+
+test("a member that was counted out and has recovered completes the quorum", () => {
+  const before = withNode(wellObservation, 2, { status: null, trouble: "does not answer" });
+  const elected = withNode(withNode(wellObservation, 1, down), 3, { status: leading(3, 2) });
+  const after = withNode(elected, 2, { status: following(3, 2) });
+  expect(missingIn(after, withoutThese([1], before))).toBeNull();
+});
+
+test("while the chain is away nobody is elected: who loses the leader is expected to refuse", () => {
+  const chainless = { ...wellObservation, head: null };
+  expect(withoutThese([1], chainless).sides).toEqual([[2], [3]]);
+  expect(withoutThese([1], chainless).note).toContain("the chain is down");
+  expect(withoutThese([2], chainless)).toMatchObject({ sides: [[1, 3]], note: null });
+  expect(afterPartition([1], chainless, false).sides).toEqual([[1], [2], [3]]);
+  expect(afterPartition([2], chainless, false)).toMatchObject({
+    sides: [[2], [1, 3]],
+    note: expect.stringContaining("the chain is down"),
+  });
+});
+
+test("who is hampered, and does not serve or is started again, is expected to do nothing", () => {
+  const marks = [cutOffMark];
+  const cut = withNode(wellObservation, 2, { trouble: "no active leader is known", marks });
+  expect(allThatRun(cut).sides).toEqual([[1, 3]]);
+  expect(afterReturn("restart", [1], cut)).toMatchObject({
+    sides: [[1], [3]],
+    note: expect.stringContaining("needs every member: node2 (cut off)"),
+  });
+  const stillWell = withNode(wellObservation, 2, { marks: [agentlessMark] });
+  expect(allThatRun(stillWell).sides).toEqual([[1, 2, 3]]);
+  expect(afterReturn("restart", [2], stillWell).sides).toEqual([[1, 3]]);
+  const slowed = withNode(wellObservation, 2, { marks: [{ text: "clock +1h", hampers: false }] });
+  expect(afterReturn("restart", [2], slowed).sides).toEqual([[1, 3, 2]]);
+});

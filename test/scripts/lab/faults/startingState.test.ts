@@ -1,0 +1,45 @@
+import { expect, test } from "vitest";
+import { observeStartingState } from "../../../../scripts/lab/faults/startingState.ts";
+import { cutOffMark, type Observation } from "../../../../scripts/lab/observation.ts";
+import { down, following, wellObservation, withNode } from "../../commands/fault/observations.ts";
+
+const silent = { status: null, trouble: "does not answer (no answer in 5000 ms)" };
+const lagging = { trouble: "the leader was heard last 1200 ms ago" };
+const looksMax = 5;
+
+/** @param observations what each look finds; the last one stays */
+async function observe(...observations: readonly [Observation, ...Observation[]]) {
+  let looks = 0;
+  const look = async () =>
+    observations[Math.min(looks++, observations.length - 1)] ?? expect.fail();
+  const found = await observeStartingState(look, { looksMax, pauseMs: 0 });
+  return { found, looks };
+}
+
+test.each<readonly [string, Observation]>([
+  ["a leader that does not respond", withNode(wellObservation, 1, silent)],
+  ["a follower that does not respond", withNode(wellObservation, 2, silent)],
+  ["a follower that lags", withNode(wellObservation, 2, lagging)],
+  ["an election in progress", withNode(wellObservation, 1, { status: following(2, 2) })],
+  ["a chain that does not respond", { ...wellObservation, head: null }],
+])("%s is looked at again", async (_, first) => {
+  expect(await observe(first, wellObservation)).toEqual({ found: wellObservation, looks: 2 });
+});
+
+test("a member that stays unhealthy is taken as it is in the end", async () => {
+  const troubled = withNode(wellObservation, 2, silent);
+  expect(await observe(troubled)).toEqual({ found: troubled, looks: looksMax });
+});
+
+test.each<readonly [string, Observation]>([
+  ["a healthy cluster", wellObservation],
+  ["a killed follower", withNode(wellObservation, 2, down)],
+  ["a follower that is cut off", withNode(wellObservation, 2, { ...lagging, marks: [cutOffMark] })],
+  ["a lone survivor", withNode(withNode(withNode(wellObservation, 1, down), 2, down), 3, lagging)],
+])("%s needs one look", async (_, observation) => {
+  expect((await observe(observation)).looks).toBe(1);
+});
+
+test("no election is awaited while the chain is down", async () => {
+  expect((await observe({ ...withNode(wellObservation, 1, down), head: null })).looks).toBe(2);
+});

@@ -1,0 +1,68 @@
+import { expect, test } from "vitest";
+import {
+  comparisonTable,
+  longTroubles,
+  memberTable,
+  statusTable,
+} from "../../../../scripts/lab/faults/table.ts";
+import { agentlessMark } from "../../../../scripts/lab/observation.ts";
+import {
+  down,
+  leading,
+  urlOf,
+  wellObservation,
+  withNode,
+} from "../../commands/fault/observations.ts";
+
+test("each node is shown before and after", () => {
+  const after = withNode(withNode(wellObservation, 1, down), 2, { status: leading(2, 2) });
+  expect(comparisonTable(wellObservation, { ...after, head: null })).toBe(
+    [
+      "  member          process  role      term  leader  commit  health",
+      "  node1   before  runs     leader    1     node1   10      serves",
+      "          after   down     -         -     -       -       -",
+      "  node2   before  runs     follower  1     node1   10      serves",
+      "          after   runs     leader    2     node2   20      serves",
+      "  node3   before  runs     follower  1     node1   10      serves",
+      "          after   runs     follower  1     node1   10      serves",
+      "",
+      "  chain  before  block 7",
+      "         after   does not answer",
+    ].join("\n"),
+  );
+});
+
+test("the status shows the token and wallet of each member, also of one that is down", () => {
+  const identities = new Map([
+    [urlOf(1), { endpoint: urlOf(1), tokenId: "1", wallet: "0xa1", slot: 2 }],
+    [urlOf(2), { endpoint: urlOf(2), tokenId: "2", wallet: "0xa2", slot: 0 }],
+  ]);
+  expect(statusTable(withNode(wellObservation, 2, down), identities)).toBe(
+    [
+      "  member  token  wallet  slot  process  role      term  leader  commit  health",
+      "  node1   1      0xa1    2     runs     leader    1     node1   10      serves",
+      "  node2   2      0xa2    0     down     -         -     -       -       -",
+      "  node3   -      -       -     runs     follower  1     node1   10      serves",
+    ].join("\n"),
+  );
+});
+
+test("a node in trouble says why, in full below the table, and what is done to it", () => {
+  const trouble = "x".repeat(300);
+  const troubled = withNode(wellObservation, 2, {
+    trouble,
+    marks: [agentlessMark, { text: "clock +1h", hampers: false }],
+  });
+  expect(memberTable(troubled)).toContain(
+    `10      ${"x".repeat(69)}… (no guest agent, clock +1h)\n`,
+  );
+  expect(longTroubles(troubled)).toEqual([`  node2: ${trouble}`]);
+  expect(longTroubles(withNode(wellObservation, 2, { trouble: "it starts" }))).toEqual([]);
+});
+
+test("a node that has left meanwhile is shown as such", () => {
+  const after = { ...wellObservation, nodes: wellObservation.nodes.slice(0, 2) };
+  expect(comparisonTable(wellObservation, after)).toMatch(
+    /node3 +before +runs .*\n +after +has left\n/,
+  );
+});

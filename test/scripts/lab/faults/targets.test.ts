@@ -1,0 +1,42 @@
+import { expect, test } from "vitest";
+import { resolveTargets, targetOf } from "../../../../scripts/lab/faults/targets.ts";
+import { down, following, wellObservation, withNode } from "../../commands/fault/observations.ts";
+
+test("words are read as targets", () => {
+  const words = ["leader", "follower", "all", "2", "node3", "99"];
+  expect(words.map(targetOf)).toEqual(["leader", "follower", "all", 2, 3, 99]);
+});
+
+test.for(["0", "100", "node", "leaders", "", "-1"])("%j is no target", (word) => {
+  expect(() => targetOf(word)).toThrow("Expected leader, follower, all, or the number of a node");
+});
+
+test("targets are whoever plays that part now, each once", () => {
+  expect(resolveTargets(["leader"], wellObservation)).toEqual([1]);
+  expect(resolveTargets(["follower"], wellObservation)).toEqual([2]);
+  expect(resolveTargets([3, "all"], wellObservation)).toEqual([3, 1, 2]);
+});
+
+test("of followers, one that serves is meant before one in trouble", () => {
+  const troubled = withNode(wellObservation, 2, {
+    trouble: "the leader was heard last 2000 ms ago",
+  });
+  expect(resolveTargets(["follower"], troubled)).toEqual([3]);
+  const both = withNode(troubled, 3, { trouble: "no active leader is known" });
+  expect(resolveTargets(["follower"], both)).toEqual([2]);
+});
+
+test("that nobody is meant is said", () => {
+  const headless = withNode(wellObservation, 1, down);
+  expect(() => resolveTargets(["leader"], headless)).toThrow("the cluster has no leader");
+  const lonely = withNode(withNode(wellObservation, 2, down), 3, down);
+  expect(() => resolveTargets(["follower"], lonely)).toThrow("the cluster has no follower");
+  expect(() => resolveTargets([4], wellObservation)).toThrow(
+    "node4 is unknown; expected one of node1, node2, node3",
+  );
+});
+
+test("of two that claim to lead, the one of the newer term is meant", () => {
+  const status = { ...following(3, 2), role: "leader" } as const;
+  expect(resolveTargets(["leader"], withNode(wellObservation, 3, { status }))).toEqual([3]);
+});

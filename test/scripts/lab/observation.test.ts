@@ -1,0 +1,28 @@
+import { expect, test } from "vitest";
+import { observeNode } from "../../../scripts/lab/observation.ts";
+import { serveHttp } from "../../support/servers.ts";
+import { leading } from "../commands/fault/observations.ts";
+
+const running = { number: 1, process: "runs", marks: [] } as const;
+
+test("a leader that leaves its first requests unanswered is still seen to lead and serve", async () => {
+  const asked = new Set<string | undefined>();
+  const url = await serveHttp((request, response) => {
+    if (asked.has(request.url)) response.end(JSON.stringify(leading(1, 2)));
+    asked.add(request.url);
+  });
+  expect(await observeNode({ ...running, url })).toMatchObject({
+    status: { role: "leader", term: 2 },
+    trouble: null,
+  });
+});
+
+test("the reason why a node does not serve comes from the response that said so", async () => {
+  let isHealthy = false;
+  const url = await serveHttp((request, response) => {
+    if (request.url !== "/health" || isHealthy) return void response.end("{}");
+    isHealthy = true;
+    response.writeHead(503).end(JSON.stringify({ detail: "no active leader is known" }));
+  });
+  expect((await observeNode({ ...running, url })).trouble).toBe("no active leader is known");
+});

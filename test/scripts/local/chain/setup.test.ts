@@ -1,0 +1,160 @@
+/** The set-up against a real chain and real guest agents of the simulator. */
+import * as AbiFunction from "ox/AbiFunction";
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { jobBookAbi } from "../../../../node/src/chain/abi/jobBook.abi.ts";
+import { membershipAbi } from "../../../../node/src/chain/abi/membership.abi.ts";
+import { rpcEndpoint } from "../../../../node/src/chain/endpoints/rpc.ts";
+import { developmentBookOf } from "../../../../scripts/contracts/deploymentBook.ts";
+import {
+  developmentGovernanceOf,
+  governanceParts,
+} from "../../../../scripts/contracts/governance.ts";
+import { jobAddressesOf } from "../../../../scripts/contracts/jobBook.ts";
+import { membershipReader } from "../../../../scripts/contracts/membership.ts";
+import { openOutbox } from "../../../../scripts/contracts/outbox.ts";
+import { receiptVerifierAbi } from "../../../../scripts/contracts/receiptVerifier.ts";
+import { retire, takeBack } from "../../../../scripts/contracts/tokens.ts";
+import { type Deployment, setUp } from "../../../../scripts/local/chain/setup.ts";
+import { type Anvil, startAnvil } from "../../../support/anvil.ts";
+import { patienceMs } from "../../../support/patience.ts";
+import { type Simulator, startSimulator } from "../../../support/simulator.ts";
+
+let anvil: Anvil;
+let simulator: Simulator;
+
+beforeAll(async () => {
+  [anvil, simulator] = await Promise.all([startAnvil(), startSimulator({ instances: 4 })]);
+});
+
+afterAll(async () => {
+  await Promise.all([anvil?.stop(), simulator?.stop()]);
+});
+
+const endpoint = () => rpcEndpoint(anvil.url, 0, patienceMs);
+const readerOf = (contract: string) => membershipReader(endpoint(), contract);
+
+function run(nodeCount: number, contract: string | null): Promise<Deployment> {
+  const agents = simulator.sockets
+    .slice(0, nodeCount)
+    .map((socket, position) => ({ name: `node${position + 1}`, endpoint: socket }));
+  return setUp({ rpcUrl: anvil.url, agents, contract, timeoutMs: patienceMs });
+}
+
+const questions = {
+  owner: AbiFunction.fromAbi(membershipAbi, "owner"),
+  pendingOwner: AbiFunction.fromAbi(membershipAbi, "pendingOwner"),
+  ownerOf: AbiFunction.fromAbi(membershipAbi, "ownerOf"),
+  nodeWalletOf: AbiFunction.fromAbi(membershipAbi, "nodeWalletOf"),
+};
+
+async function ask(contract: string, data: `0x${string}`): Promise<string> {
+  const word = await anvil.rpc<string>("eth_call", [{ to: contract, data }, "latest"]);
+  return `0x${word.slice(-40)}`;
+}
+
+test("the operator holds every token, and each names one node's wallet", async () => {
+  const { contract, nodes, deployed } = await run(3, null);
+  expect(deployed).toBe(true);
+  const operator = await ask(contract, AbiFunction.encodeData(questions.owner));
+  for (const [position, { wallet }] of nodes.entries()) {
+    const tokenId = BigInt(position + 1);
+    expect(await ask(contract, AbiFunction.encodeData(questions.ownerOf, [tokenId]))).toBe(
+      operator,
+    );
+    expect(await ask(contract, AbiFunction.encodeData(questions.nodeWalletOf, [tokenId]))).toBe(
+      wallet,
+    );
+    expect(await readerOf(contract).node(wallet)).toEqual({ standing: "none", tokenId });
+    const balance = await anvil.rpc<string>("eth_getBalance", [wallet, "latest"]);
+    expect(BigInt(balance)).toBe(100n * 10n ** 18n);
+  }
+});
+
+test("the contract is the operator's, and a vote can accept it", async () => {
+  const { contract } = await run(1, null);
+  const [operator] = await anvil.rpc<readonly string[]>("eth_accounts");
+  expect(await ask(contract, AbiFunction.encodeData(questions.owner))).toBe(operator);
+  const { timelock } = await governanceParts(endpoint(), developmentGovernanceOf(contract).address);
+  expect(await ask(contract, AbiFunction.encodeData(questions.pendingOwner))).toBe(timelock);
+});
+
+test("a repeated set-up sends nothing", async () => {
+  const { contract } = await run(3, null);
+  const block = await anvil.rpc<string>("eth_blockNumber");
+  expect(await run(3, contract)).toMatchObject({ contract, deployed: false });
+  expect(await anvil.rpc<string>("eth_blockNumber")).toBe(block);
+});
+
+test("a job book is there that asks about this cluster, under the key that proofs are of", async () => {
+  const { contract } = await run(3, null);
+  const { jobBook, receiptVerifier } = jobAddressesOf(contract);
+  const verifier = AbiFunction.fromAbi(jobBookAbi, "VERIFIER");
+  expect(await ask(jobBook, AbiFunction.encodeData(verifier))).toBe(receiptVerifier);
+  const membership = AbiFunction.fromAbi(receiptVerifierAbi, "MEMBERSHIP");
+  expect(await ask(receiptVerifier, AbiFunction.encodeData(membership))).toBe(contract);
+
+  const settlementKey = AbiFunction.fromAbi(jobBookAbi, "settlementKey");
+  const data = AbiFunction.encodeData(settlementKey, [17n]);
+  const answer = await anvil.rpc<`0x${string}`>("eth_call", [{ to: jobBook, data }, "latest"]);
+  const key = `dstack-cluster/jobs/settlements/${jobBook}/17/0x${"0".repeat(64)}`;
+  expect(AbiFunction.decodeResult(settlementKey, answer)).toBe(key);
+});
+
+test("a deployment book is there, and the operator's", async () => {
+  const { contract } = await run(3, null);
+  const owner = AbiFunction.encodeData(questions.owner);
+  const { address: book } = developmentBookOf(contract);
+  expect(await ask(book, owner)).toBe(await ask(contract, owner));
+});
+
+test("a node that is new to a contract gets a token of its own", async () => {
+  const { contract } = await run(3, null);
+  const { nodes } = await run(4, contract);
+  const newcomer = nodes[3]?.wallet ?? "";
+  expect(nodes[3]?.before).toEqual({ standing: "none", tokenId: 0n });
+  expect(await readerOf(contract).node(newcomer)).toEqual({ standing: "none", tokenId: 4n });
+  expect(await readerOf(contract).tokenCount()).toBe(4n);
+});
+
+test("a token that was taken back serves its node no more", async () => {
+  const { contract, nodes } = await run(1, null);
+  const outbox = await openOutbox(endpoint());
+  await takeBack(outbox, contract, 1n);
+  await outbox.settled(patienceMs);
+  expect((await readerOf(contract).node(nodes[0]?.wallet ?? "")).tokenId).toBe(0n);
+});
+
+test("a token that was taken back is lent again to the node with its name", async () => {
+  const { contract } = await run(2, null);
+  const outbox = await openOutbox(endpoint());
+  await takeBack(outbox, contract, 2n);
+  await outbox.settled(patienceMs);
+  const reader = readerOf(contract);
+  expect(await reader.spareTokens(outbox.from, 3)).toEqual([2n]);
+  await run(2, contract);
+  expect(await reader.spareTokens(outbox.from, 3)).toEqual([]);
+  expect(await reader.tokenCount()).toBe(2n);
+});
+
+test("a node gets a new token with its own name, and not an unused one with another name", async () => {
+  const { contract } = await run(2, null);
+  const outbox = await openOutbox(endpoint());
+  await takeBack(outbox, contract, 2n);
+  await outbox.settled(patienceMs);
+  const agents = [{ name: "node3", endpoint: simulator.sockets[2] ?? "" }];
+  const { nodes } = await setUp({ rpcUrl: anvil.url, agents, contract, timeoutMs: 10_000 });
+  expect((await readerOf(contract).node(nodes[0]?.wallet ?? "")).tokenId).toBe(3n);
+});
+
+test("what the contract refuses is said in its own words", async () => {
+  const { contract } = await run(1, null);
+  const outbox = await openOutbox(endpoint());
+  await expect(retire(outbox, contract, 1n)).rejects.toThrow(
+    "cannot retire token 1: the contract refused: TokenNotInUse(1)",
+  );
+});
+
+test("an address without a contract is refused", async () => {
+  const empty = `0x${"77".repeat(20)}`;
+  await expect(run(1, empty)).rejects.toThrow(`there is no contract at ${empty}`);
+});

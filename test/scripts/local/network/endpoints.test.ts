@@ -1,0 +1,31 @@
+import { createServer } from "node:http";
+import { json } from "node:stream/consumers";
+import { expect, onTestFinished, test } from "vitest";
+import { rpcEndpoint } from "../../../../node/src/chain/endpoints/rpc.ts";
+import { openEndpoints } from "../../../../scripts/local/network/endpoints.ts";
+import { listenLocally } from "../../../support/servers.ts";
+
+test("a node's endpoint can be over its limit, still indexing, or late with logs", async () => {
+  const logs = [{ blockNumber: "0x5" }, { blockNumber: "0xa" }];
+  const passedOn: string[] = [];
+  const chain = createServer(async (request, response) => {
+    const { method, id } = (await json(request)) as { method: string; id: number };
+    passedOn.push(method);
+    const result = method === "eth_getLogs" ? logs : { number: "0xa" };
+    response.end(JSON.stringify({ jsonrpc: "2.0", id, result }));
+  });
+  const port = await listenLocally(chain);
+  const endpoints = await openEndpoints(() => `http://127.0.0.1:${port}`);
+  onTestFinished(() => endpoints.close());
+  const { call } = rpcEndpoint(endpoints.urlOf(1), 0, 30_000);
+
+  endpoints.set(1, "over-limit");
+  await expect(call("eth_sendRawTransaction", ["0x"])).rejects.toThrow("daily request count");
+  endpoints.set(1, "indexing");
+  await expect(call("eth_getTransactionReceipt", ["0x"])).rejects.toThrow("indexing");
+  expect(passedOn).toEqual([]);
+  endpoints.set(1, "late-logs");
+  await call("eth_getBlockByNumber", ["latest", false]);
+  expect(await call("eth_getLogs", [{ fromBlock: "0x0" }])).toEqual(logs.slice(0, 1));
+  expect(await call("eth_getLogs", [{ blockHash: "0x01" }])).toEqual(logs);
+});

@@ -1,0 +1,77 @@
+import { createServer } from "node:http";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { prepare } from "../../../scripts/local/context.ts";
+import { blocksMs, startingText, waitUntilServing } from "../../../scripts/local/nodes.ts";
+import { findBasePort, host, nodePortsOf } from "../../../scripts/target/ports.ts";
+import { temporaryFolder } from "../../support/folders.ts";
+
+const waitMs = 1;
+const leaderless = "no active leader is known; it waits for members in slot 1";
+
+test("a node that waits for the others is waited for while one of them reads its snapshot", async () => {
+  let read = 0;
+  const cluster = await clusterOf([
+    () => (read < 100 ? leaderless : null),
+    () => (read < 100 ? `it waits for its snapshot, of which ${read++} % is read` : null),
+  ]);
+
+  await waitUntilServing(cluster, [1, 2], waitMs);
+});
+
+test("nodes are given up once none of them gets on with its snapshot", async () => {
+  const cluster = await clusterOf([
+    () => leaderless,
+    () => "it waits for its snapshot, of which 5 % is read",
+  ]);
+
+  await expect(waitUntilServing(cluster, [1, 2], waitMs)).rejects.toThrow(
+    /^node[12] does not serve after 0\.001 s: /,
+  );
+});
+
+test.each([
+  ["does not answer (connect ECONNREFUSED 127.0.0.1:8081)", "is starting"],
+  ["no active leader is known", "is starting"],
+  [leaderless, "is starting, and waits for members in slot 1"],
+  ["the node is starting: it waits for its chain", "is starting, and waits for its chain"],
+  ["the disk is full", "the disk is full"],
+])("a start that takes long tells of %j without alarm: %j", (reason, told) => {
+  expect(startingText(reason)).toBe(told);
+});
+
+test("a start waits for as many blocks more as the nodes want for a confirmation", async () => {
+  const cluster = await clusterOf([]);
+  const slow = (CONFIRMATIONS: string) => {
+    const record = () => ({ ...cluster.record(), blockTimeSeconds: 12 });
+    return blocksMs({ record, nodeEnvironment: { CONFIRMATIONS } });
+  };
+  expect(blocksMs(cluster)).toBe(0);
+  expect(slow("12") - slow("1")).toBe(11 * 12_000);
+  expect(slow("many")).toBe(slow("1"));
+});
+
+/** Starts nodes that only report their health: the reason why each does not serve, or null. */
+async function clusterOf(reasons: readonly (() => string | null)[]) {
+  const basePort = await findBasePort(reasons.length);
+  const context = await prepare({
+    dataDir: temporaryFolder(),
+    basePort,
+    nodeCount: reasons.length,
+  });
+  onTestFinished(async () => {
+    await context.update({ supervisor: null });
+    context.release();
+  });
+  for (const [position, reasonOf] of reasons.entries()) {
+    const server = createServer((_, answer) => {
+      const detail = reasonOf();
+      answer.statusCode = detail === null ? 200 : 503;
+      answer.end(JSON.stringify({ detail }));
+    });
+    await new Promise<void>((resolve) => {
+      server.listen(nodePortsOf(basePort, position + 1).http, host, resolve);
+    });
+    onTestFinished(() => void server.close());
+  }
+  return { ...context, supervisor: { ...context.supervisor, requireRunning: vi.fn() } };
+}

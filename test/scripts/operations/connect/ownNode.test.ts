@@ -1,0 +1,100 @@
+/** Programs beside a node are the members' own app, and have the same passwords at every member. */
+import { readFile } from "node:fs/promises";
+import type { AddressInfo } from "node:net";
+import { join } from "node:path";
+import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import type { WorkloadProof } from "../../../../node/src/runtime/attestation.ts";
+import { certifyClientAuthority } from "../../../../node/src/transport/certificate.ts";
+import { createTlsIdentity } from "../../../../node/src/transport/identity.ts";
+import { parseConnectOptions } from "../../../../scripts/commands/connect/cli.ts";
+import { connectToOwn } from "../../../../scripts/operations/connect/ownNode.ts";
+import { writeSecrets } from "../../../../scripts/operations/connect/secrets.ts";
+import { client } from "../../../node/http/etcd/client.ts";
+import { host, speak, start } from "../../../node/http/wire.ts";
+import { sharedFolder } from "../../../support/folders.ts";
+import { loneStore } from "../../../support/loneStore.ts";
+import { type Simulator, startSimulator } from "../../../support/simulator.ts";
+
+let simulator: Simulator;
+const secretsDir = sharedFolder();
+
+beforeAll(async () => {
+  simulator = await startSimulator({ instances: 2 });
+  const { certificate, privateKey } = await createTlsIdentity(host);
+  const clientAuthorities = [certifyClientAuthority()];
+  speak({ certificate, privateKey, minVersion: "TLSv1.3", clientAuthorities });
+});
+afterAll(async () => {
+  speak(null);
+  await simulator.stop();
+});
+
+/** `connect --own` beside a node that believes every quote. `put` resolves with "stored", or why not. */
+async function open(rootPassword: string | null) {
+  const store = loneStore({ rootPassword });
+  const admit = async (proof: unknown) => {
+    const { user = "another", publicKey } = proof as WorkloadProof;
+    return { user, publicKey };
+  };
+  const { server: node } = await start({ store, admit });
+  const options = { nodePort: node.port, agent: simulator.sockets[0], secrets: [], secretsDir };
+  const server = await connectToOwn(0, options, 20);
+  onTestFinished(() => void server.close());
+  const url = `http://${host}:${(server.address() as AddressInfo).port}/v3/kv/put`;
+  async function put(key: string): Promise<string> {
+    const answer = await fetch(url, { method: "POST", body: JSON.stringify({ key: btoa(key) }) });
+    return ((await answer.json()) as { error?: string }).error ?? "stored";
+  }
+  return { put, asRoot: client({ store }, "root").ask };
+}
+
+test("it may write its own keys from the start, and others by a role", async () => {
+  const { put, asRoot } = await open("");
+  expect(await put("/members/app/leader")).toBe("stored");
+  for (const key of ["/members/app", "/members/app0", "shop"]) {
+    expect(await put(key)).toBe("etcdserver: permission denied");
+  }
+  await asRoot("etcdserverpb.Auth/RoleAdd", { name: "shop" });
+  const perm = { permType: "READWRITE", key: btoa("shop") };
+  await asRoot("etcdserverpb.Auth/RoleGrantPermission", { name: "shop", perm });
+  await asRoot("etcdserverpb.Auth/UserAdd", {
+    name: "members/app",
+    options: { no_password: true },
+  });
+  await asRoot("etcdserverpb.Auth/UserGrantRole", { user: "members/app", role: "shop" });
+  expect(await put("shop")).toBe("stored");
+});
+
+test("it signs in once permissions are on, and again when its certificate is revoked", async () => {
+  const { put, asRoot } = await open(null);
+  expect(await put("shop")).toBe("stored");
+  await asRoot("etcdserverpb.Auth/UserAdd", { name: "root", options: { no_password: true } });
+  await asRoot("etcdserverpb.Auth/UserGrantRole", { user: "root", role: "root" });
+  await asRoot("etcdserverpb.Auth/AuthEnable", {});
+  const signedIn = () => expect.poll(() => put("/members/app/a")).toBe("stored");
+  await signedIn();
+  await asRoot("etcdserverpb.Auth/UserChangePassword", { name: "root", password: "another" });
+  await signedIn();
+});
+
+test("a secret follows from the app and its name alone", async () => {
+  async function secret(agent: string | undefined, name: string): Promise<string> {
+    await writeSecrets({ agent, secrets: [name], secretsDir });
+    return readFile(join(secretsDir, name), "utf8");
+  }
+  const [first, second] = simulator.sockets;
+  const password = await secret(first, "postgres");
+  // Databases keep their passwords, so no release may derive another.
+  expect(password).toBe("21195967ff164756f148f664861a07d2e622a94db614c8cc81f2ca8d382793c5");
+  expect(await secret(second, "postgres")).toBe(password);
+  expect(await secret(first, "replicator")).not.toBe(password);
+});
+
+test.each([
+  ["--own 8080 --rpc https://eth.example", "expected it without --rpc"],
+  ["--own 8080 https://node.example", "expected it without https://node.example"],
+  ["--secret postgres", "expected --own as well"],
+  ["--own 8080 --secret ../postgres", "Expected a name such as postgres"],
+])("%s is refused", (line, problem) => {
+  expect(() => parseConnectOptions(line.split(" "))).toThrow(problem);
+});

@@ -1,0 +1,35 @@
+import { expect, test } from "vitest";
+import { createRotation } from "../../../../scripts/operations/connect/rotation.ts";
+
+function start() {
+  const reports: string[] = [];
+  const { update, isLeftOut } = createRotation((sentence) => reports.push(sentence));
+  const check = (a: string | null, b: string | null) => update(new Map(Object.entries({ a, b })));
+  return { reports, check, isLeftOut };
+}
+
+test("an unhealthy member is left out at once, loses its connections at the second failure, and is taken back", () => {
+  const { reports, check, isLeftOut } = start();
+  expect(check("no leader", null)).toEqual([]);
+  expect([isLeftOut("a"), isLeftOut("b")]).toEqual([true, false]);
+  expect(check("still no leader", null)).toEqual(["a"]);
+  expect(check(null, null)).toEqual([]);
+  expect(isLeftOut("a")).toBe(false);
+  expect(reports).toEqual([
+    "a is left out: no leader",
+    "a is healthy again, and gets connections.",
+  ]);
+});
+
+test("an election ends no connections, even if members recover one after another", () => {
+  const { reports, check } = start();
+  const rounds = [
+    check("no leader", null),
+    check("no leader", "no leader"),
+    check("no leader", "no leader"),
+    check("no leader", null),
+    check(null, null),
+  ];
+  expect(rounds.flat()).toEqual([]);
+  expect(reports.filter((sentence) => sentence.startsWith("No member"))).toHaveLength(1);
+});

@@ -1,0 +1,92 @@
+/** `deploy` and `doctor` before a KMS that reads only final blocks. anvil calls a block final 64 blocks later. */
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { join } from "node:path";
+import { createInterface } from "node:readline";
+import { afterAll, beforeAll, expect, test } from "vitest";
+import {
+  type Endpoint,
+  RpcRefusal,
+  rpcEndpoint,
+} from "../../../../node/src/chain/endpoints/rpc.ts";
+import { main } from "../../../../scripts/commands/deploy/main.ts";
+import { readDeployment } from "../../../../scripts/operations/deploy/deployment.ts";
+import { type App, appOf, awaitFinality } from "../../../../scripts/operations/deploy/finality.ts";
+import { lookAtFinality } from "../../../../scripts/operations/doctor/finality.ts";
+import { type Anvil, startAnvil } from "../../../support/anvil.ts";
+import { sharedFolder } from "../../../support/folders.ts";
+import { patienceMs } from "../../../support/patience.ts";
+
+let anvil: Anvil;
+let rpc: Endpoint;
+const folder = sharedFolder();
+let app: App;
+/** The options with which `deploy` goes on. */
+let options: readonly string[];
+
+const hashOf = (digits: string) => `0x${digits.repeat(32)}` as const;
+/** Base needs 20 minutes for this. */
+const finalize = () => anvil.rpc("anvil_mine", [64, 19]);
+const verdict = async (at = rpc) => (await lookAtFinality(at, app))[0];
+
+beforeAll(async () => {
+  anvil = await startAnvil({ chainId: 8_453 });
+  rpc = rpcEndpoint(anvil.url, 0, patienceMs);
+  const places = ["--dir", folder, "--record", join(folder, "none.json")];
+  const { text = "" } = await main(["--rehearse", "--rpc", anvil.url, "--members", "1", ...places]);
+  options = [...(/npx dstack-cluster deploy (.*)$/.exec(text)?.[1]?.split(" ") ?? []), "--yes"];
+  const deployment = await readDeployment(join(folder, "rehearsal"));
+  if (deployment?.contract == null) throw new Error("nothing was deployed");
+  app = appOf(deployment, deployment.contract, [hashOf("c1"), hashOf("c2")]);
+});
+
+afterAll(() => anvil?.stop());
+
+test("doctor doubts a new contract until it is final, and says how long a change takes", async () => {
+  expect(await verdict()).toMatchObject({
+    result: "doubtful",
+    found: expect.stringContaining("not final yet"),
+  });
+  await finalize();
+  expect(await verdict()).toMatchObject({
+    result: "well",
+    found: expect.stringMatching(/^all changes are final; a new one takes about 2\d minutes$/),
+  });
+});
+
+test("deploy waits until the hash that it allowed is final, and not when nothing has changed", async () => {
+  await finalize();
+  const args = [...options, "--wait", "--compose-hash", hashOf("c1")];
+  const child = spawn(process.execPath, ["scripts/main.ts", "deploy", ...args]);
+  const ended = once(child, "close");
+  const lines: string[] = [];
+  for await (const line of createInterface(child.stdout)) {
+    lines.push(line);
+    if (/^Waiting until .*: about 2\d minutes\.$/.test(line)) await finalize();
+  }
+  expect(await ended).toEqual([0, null]);
+  expect(lines.join("\n")).toMatch(/1 done.*Waiting until.*The changes are final, after /s);
+  expect(await main(args)).toMatchObject({ exitCode: 0 });
+});
+
+test("an endpoint without old states is waited on by its blocks, and a wait has an end", async () => {
+  await main([...options, "--no-wait", "--compose-hash", hashOf("c2")]);
+  const forgetful: Endpoint = {
+    name: "rpc 1",
+    async call(method, params) {
+      if (params[1] === "finalized") throw new RpcRefusal(-32_000, "missing trie node", null);
+      return await rpc.call(method, params);
+    },
+  };
+  expect(await verdict(forgetful)).toMatchObject({
+    result: "doubtful",
+    found: expect.stringContaining("rpc 1 cannot tell"),
+  });
+  const impatient = { tell: () => undefined, timeoutMs: 0 };
+  expect(await awaitFinality(forgetful, app, impatient)).toMatch(/not final: the final block is/);
+  const waiting = Promise.withResolvers<string>();
+  const waited = awaitFinality(forgetful, app, { tell: waiting.resolve });
+  await waiting.promise;
+  await finalize();
+  expect(await waited).toBeNull();
+});

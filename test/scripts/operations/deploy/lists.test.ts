@@ -1,0 +1,50 @@
+/** The effects on running members of a change to the contract's lists. */
+import { expect, test } from "vitest";
+import {
+  type Lists,
+  lackingFor,
+  lossesBy,
+  type Run,
+} from "../../../../scripts/operations/deploy/lists.ts";
+
+const hashOf = (digits: string) => `0x${digits.repeat(32)}` as const;
+const run: Run = { composeHash: hashOf("c1"), deviceId: hashOf("d1"), osImageHash: hashOf("05") };
+const open: Lists = {
+  composeHashes: [hashOf("c1"), hashOf("c2")],
+  allowAnyDevice: true,
+  devices: [],
+  restrictsOsImages: false,
+  osImages: [],
+};
+const node1 = { name: "node1", runs: run };
+const losses = (change: Partial<Lists>) => lossesBy({ ...open, ...change }, open, [node1]);
+
+test.each<readonly [change: Partial<Lists>, expected: string]>([
+  [{ allowAnyDevice: false, devices: [hashOf("d2")] }, `--device ${hashOf("d1")}`],
+  [{ restrictsOsImages: true, osImages: [hashOf("06")] }, `--os-image ${hashOf("05")}`],
+  [{ composeHashes: [hashOf("c2")] }, `--compose-hash ${hashOf("c1")}`],
+])("%j would lose a member that runs something else", (change, expected) => {
+  expect(losses(change)).toEqual([
+    `node1 would be removed for what it runs: expected ${expected} as well`,
+  ]);
+});
+
+test("lists that get longer, or keep what runs, lose nobody", () => {
+  expect(losses({ composeHashes: [...open.composeHashes, hashOf("c3")] })).toEqual([]);
+  expect(losses({ allowAnyDevice: false, devices: [hashOf("d1")] })).toEqual([]);
+  expect(losses({ restrictsOsImages: true, osImages: [hashOf("05")] })).toEqual([]);
+});
+
+test("a member that does not tell what it runs may be lost by a shorter list, and by no other", () => {
+  const silent = { name: "node2", runs: { unknown: "no answer" } };
+  expect(lossesBy(open, open, [silent])).toEqual([]);
+  expect(lossesBy({ ...open, composeHashes: [] }, open, [silent])).toEqual([
+    expect.stringMatching(/^node2 does not tell what it runs.*--despite-silence$/),
+  ]);
+});
+
+test("a machine that measures no OS image passes only while none is listed", () => {
+  const unmeasured = { ...run, osImageHash: null };
+  expect(lackingFor(unmeasured, open)).toEqual([]);
+  expect(lackingFor(unmeasured, { ...open, restrictsOsImages: true })).toHaveLength(1);
+});

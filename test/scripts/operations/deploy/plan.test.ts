@@ -1,0 +1,265 @@
+/** Plans against the real contracts: missing steps, costs, and that a run can continue from any point. */
+import * as Hex from "ox/Hex";
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { type Endpoint, rpcEndpoint } from "../../../../node/src/chain/endpoints/rpc.ts";
+import { carryOut } from "../../../../scripts/operations/deploy/carryOut.ts";
+import { creationOf } from "../../../../scripts/operations/deploy/creation.ts";
+import type { Address, Bytes32 } from "../../../../scripts/operations/deploy/deployment.ts";
+import { kmsReader } from "../../../../scripts/operations/deploy/kms.ts";
+import { planOf, type Step, type Wanted } from "../../../../scripts/operations/deploy/plan.ts";
+import { readChain } from "../../../../scripts/operations/deploy/readChain.ts";
+import type { Receipt, Signer } from "../../../../scripts/operations/deploy/signer.ts";
+import { votesOf } from "../../../../scripts/operations/deploy/votes.ts";
+import { type Anvil, startAnvil } from "../../../support/anvil.ts";
+import { deployKms, type Kms } from "../../../support/kms.ts";
+import { transact } from "../../../support/membership.ts";
+import { patienceMs } from "../../../support/patience.ts";
+import { blankDeployment } from "../../commands/deploy/samples.ts";
+
+const hashOf = (digits: string): Bytes32 => `0x${digits.repeat(32)}`;
+const walletOf = (digits: string): Address => `0x${digits.repeat(20)}`;
+const ether = 10n ** 18n;
+const tell = () => undefined;
+let anvil: Anvil;
+let kms: Kms;
+let rpc: Endpoint;
+let owner: Address;
+
+beforeAll(async () => {
+  anvil = await startAnvil();
+  kms = await deployKms(anvil);
+  rpc = rpcEndpoint(anvil.url, 0, patienceMs);
+  [owner] = (await anvil.rpc<readonly Address[]>("eth_accounts")) as readonly [Address];
+});
+afterAll(() => anvil?.stop());
+
+/** A deployment whose contract does not exist yet. */
+async function wantedNow(): Promise<Wanted> {
+  const creation = { salt: Hex.random(32), owner };
+  const kmsRoot = await kmsReader(rpc, kms.address as Address).root();
+  const { contract } = creationOf({ ...creation, kmsRoot, genesisSize: 2 });
+  const composeHashes = [hashOf("c1")];
+  return {
+    composeHashes,
+    prune: false,
+    despiteSilence: false,
+    funds: ether,
+    deployment: {
+      ...blankDeployment,
+      chainId: 31_337,
+      kms: kms.address as Address,
+      contract,
+      creation,
+      devices: [hashOf("d1")],
+      osImages: [kms.osImageHash as Bytes32],
+      composeHashes,
+      members: { node1: walletOf("a1"), node2: null },
+      jobBook: true,
+      founder: walletOf("f0"),
+    },
+  };
+}
+
+async function missing(wanted: Wanted) {
+  const code = await anvil.rpc<string>("eth_getCode", [wanted.deployment.contract, "latest"]);
+  return planOf(wanted, await readChain(rpc, wanted, { isDeployed: code !== "0x", owner }));
+}
+
+/** Signs with the chain's own account instead of a keystore. */
+function chainSigner(
+  sent: (step: Step, receipt: Receipt) => void = () => undefined,
+): Pick<Signer, "address" | "send"> {
+  return {
+    address: owner,
+    async send(step) {
+      const { to, data, value } = step;
+      const receipt = await transact(anvil, { from: owner, to, data, value: hex(value) });
+      const { transactionHash: hash, gasUsed, effectiveGasPrice: price } = receipt;
+      const paid = { hash, gasUsed: BigInt(gasUsed), price: BigInt(price) };
+      sent(step, paid);
+      return paid;
+    },
+  };
+}
+const hex = (value: bigint | number) => `0x${value.toString(16)}`;
+
+test("no step costs more than the plan says, nor a third of it, and none is missing after them", async () => {
+  const wanted = await wantedNow();
+  const { steps, problems } = await missing(wanted);
+  expect(problems).toEqual([]);
+  const shares: [string, number][] = [];
+  const signer = chainSigner((step, { gasUsed }) => {
+    shares.push([step.what, Number(gasUsed) / Number(step.gas)]);
+  });
+  expect(await carryOut(rpc, steps, { signer, tell })).toEqual([]);
+  expect(shares).toHaveLength(14);
+  expect(shares.filter(([, share]) => share > 1 || share < 1 / 3)).toEqual([]);
+  expect(await missing(wanted)).toEqual({ steps: [], refusals: [], problems: [], later: [] });
+});
+
+test("whoever is interrupted after any step goes on with the next one", async () => {
+  const wanted = await wantedNow();
+  let { steps } = await missing(wanted);
+  while (steps.length > 0) {
+    const [next, ...rest] = steps;
+    await carryOut(rpc, next === undefined ? [] : [next], { signer: chainSigner(), tell });
+    steps = (await missing(wanted)).steps;
+    expect(steps).toEqual(rest);
+  }
+});
+
+test("another release adds its compose hash, and only --prune takes the old one off", async () => {
+  const wanted = await wantedNow();
+  const whatOf = async (each: Wanted) => (await missing(each)).steps.map(({ what }) => what);
+  await carryOut(rpc, (await missing(wanted)).steps, { signer: chainSigner(), tell });
+  const [old, next] = [hashOf("c1"), hashOf("c2")];
+  const deployment = { ...wanted.deployment, composeHashes: [old, next] };
+  const rolled = { ...wanted, deployment, composeHashes: [next] };
+  expect(await whatOf(rolled)).toEqual([`allow the compose hash ${next}`]);
+  expect(await whatOf({ ...rolled, prune: true })).toEqual([
+    `allow the compose hash ${next}`,
+    `no longer allow the compose hash ${old}`,
+  ]);
+});
+
+test("a spare token is lent before another is minted", async () => {
+  const wanted = await wantedNow();
+  await carryOut(rpc, (await missing(wanted)).steps, { signer: chainSigner(), tell });
+  const members = { ...wanted.deployment.members, node2: walletOf("a2"), node3: null };
+  const { steps } = await missing({ ...wanted, deployment: { ...wanted.deployment, members } });
+  expect(steps.map(({ what }) => what)).toEqual([
+    `lend token 2 to node2, ${walletOf("a2")}`,
+    "mint token 3, for node3",
+    "fund node2's wallet",
+  ]);
+});
+
+test("a token of a member that was replaced is taken back, and lent anew", async () => {
+  const wanted = await wantedNow();
+  const { deployment } = wanted;
+  const [old, next] = [walletOf("a1"), walletOf("a3")];
+  await carryOut(rpc, (await missing(wanted)).steps, { signer: chainSigner(), tell });
+  const members = { node1: next, node2: walletOf("a2") };
+  const replaced = { ...wanted, deployment: { ...deployment, members, lost: [old] } };
+  const { steps } = await missing(replaced);
+  expect(steps.map(({ what }) => what).filter((what) => what.includes("token"))).toEqual([
+    `take back token 1, of ${old}`,
+    `lend token 1 to node1, ${next}`,
+    `lend token 2 to node2, ${walletOf("a2")}`,
+  ]);
+  expect(await carryOut(rpc, steps, { signer: chainSigner(), tell })).toEqual([]);
+  expect(await missing(replaced)).toMatchObject({ steps: [], later: [] });
+});
+
+test("what another owner has to do is left to it", async () => {
+  const wanted = await wantedNow();
+  const other = walletOf("0f");
+  const found = await readChain(rpc, wanted, { isDeployed: false, owner: other });
+  const { steps } = planOf(wanted, found);
+  const left = await carryOut(rpc, steps, { signer: chainSigner(), tell });
+  expect(left).toEqual(steps.filter(({ by }) => by === other));
+  const { steps: after } = await missing(wanted);
+  expect(after.map(({ by }) => by)).toEqual(left.map(() => owner));
+});
+
+test("that no device may run it is a problem; an OS image that the KMS refuses is not added", async () => {
+  const { deployment, ...wanted } = await wantedNow();
+  const poor = { ...deployment, devices: [], osImages: [hashOf("05")] };
+  expect(await missing({ ...wanted, deployment: poor })).toMatchObject({
+    refusals: [expect.stringContaining(`nobody boot on the OS image ${hashOf("05")}`)],
+    problems: [expect.stringContaining("no device may run it: expected --device")],
+  });
+});
+
+test("a member that came back with another wallet has its old self removed, once", async () => {
+  const { deployment, ...wanted } = await wantedNow();
+  const [old, other] = [walletOf("a1"), walletOf("a2")];
+  const replaced = { ...deployment, members: { node1: other }, lost: [old] };
+  const found = await readChain(
+    rpc,
+    { ...wanted, deployment: replaced },
+    { isDeployed: false, owner },
+  );
+  const nodes = new Map([[old, { standing: "active", tokenId: 7n }]] as const);
+  const whatOf = (staying: readonly Address[]) =>
+    planOf(
+      { ...wanted, deployment: replaced },
+      { ...found, membership: { ...found.membership, nodes, staying } },
+    ).steps.map(({ what }) => what);
+  expect(whatOf([old])).toContain(`ask for the removal of ${old}`);
+  expect(whatOf([])).toEqual(whatOf([old]).filter((what) => !what.startsWith("ask")));
+});
+
+test("a member's removal is asked for by its token's holder, whoever owns the contract", async () => {
+  const { deployment, ...wanted } = await wantedNow();
+  const [old, holder] = [walletOf("a1"), walletOf("0d")];
+  const gone = { ...wanted, deployment: { ...deployment, lost: [old] } };
+  const found = await readChain(rpc, gone, { isDeployed: false, owner });
+  const membership = {
+    ...found.membership,
+    nodes: new Map([[old, { standing: "active", tokenId: 1n }]] as const),
+    staying: [old],
+    tokens: [{ id: 1n, holder, wallet: old, revoked: false }],
+  };
+  const { steps } = planOf(gone, { ...found, membership });
+  expect(steps.find(({ what }) => what.startsWith("ask"))?.by).toBe(holder);
+});
+
+test("no vote is asked for a token while a member that has one is being removed", async () => {
+  const { deployment, ...wanted } = await wantedNow();
+  const [old, next, other, holder] = ["a1", "a2", "b1", "0d"].map(walletOf) as [
+    ...[Address, Address, Address, Address],
+  ];
+  const members = { node1: other, node2: next };
+  const replaced = { ...wanted, deployment: { ...deployment, members, lost: [old] } };
+  const found = await readChain(rpc, replaced, { isDeployed: false, owner });
+  const timelock = votesOf(deployment)?.timelock ?? owner;
+  const planWhile = (standing: "active" | "pending" | "left", staying: readonly Address[]) => {
+    const nodes = new Map([
+      [other, { standing: "active", tokenId: 1n }],
+      [old, { standing, tokenId: 2n }],
+    ] as const);
+    const tokens = [other, old].map((wallet, at) => {
+      return { id: BigInt(at + 1), holder, wallet, revoked: false };
+    });
+    const its = { owner: timelock, tokenCount: 2n, nodes, tokens, staying };
+    const membership = { ...found.membership, ...its };
+    const { steps, ...rest } = planOf(replaced, { ...found, membership });
+    const ofTokens = steps.filter(({ what }) => /token \d|removal/.test(what));
+    return { ...rest, steps: ofTokens.map(({ what, by }) => [what, by]) };
+  };
+  const removal = [`ask for the removal of ${old}`, holder];
+  const returned = [
+    [`take back token 2, of ${old}`, holder],
+    [`lend token 2 to node2, ${next}`, holder],
+  ];
+  const waits = {
+    later: [expect.stringMatching(`^Once the leader has removed ${old}, run this again`)],
+    problems: ["node2 gets token 2 once the leader has removed its present member"],
+  };
+  expect(planWhile("active", [other, old])).toMatchObject({ ...waits, steps: [removal] });
+  expect(planWhile("active", [other])).toMatchObject({ ...waits, steps: [] });
+  const done = { later: [], problems: [] };
+  expect(planWhile("left", [other])).toMatchObject({ ...done, steps: returned });
+  // Registered again but not a member yet: it leaves as soon as it is asked to.
+  const again = planWhile("pending", [other, old]);
+  expect(again).toMatchObject({ ...done, steps: [removal, ...returned] });
+  // The last member stays, so its token is not released.
+  const last = planWhile("active", [old]);
+  expect(last.steps).toEqual([removal, ["mint token 3, for node2", timelock]]);
+});
+
+test("a creation that leaves no contract stops all that would follow it", async () => {
+  const wanted = await wantedNow();
+  const { steps } = await missing(wanted);
+  const elsewhere = steps.map((step) =>
+    step.creates ? { ...step, creates: walletOf("00") } : step,
+  );
+  const sent: string[] = [];
+  const signer = chainSigner(({ what }) => sent.push(what));
+  const carried = carryOut(rpc, elsewhere, { signer, tell });
+  await expect(carried).rejects.toThrow(
+    /^cannot deploy the membership .* shows no contract there$/,
+  );
+  expect(sent).toHaveLength(1);
+});

@@ -1,0 +1,119 @@
+/** `cast` signs here like for a person, on a development chain that holds the account. */
+import { spawn } from "node:child_process";
+import { writeFile } from "node:fs/promises";
+import { text } from "node:stream/consumers";
+import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import { rpcEndpoint } from "../../../../node/src/chain/endpoints/rpc.ts";
+import { ballotToSign } from "../../../../node/src/services/governance/ballot.ts";
+import { carryOut } from "../../../../scripts/operations/deploy/carryOut.ts";
+import type { Address } from "../../../../scripts/operations/deploy/deployment.ts";
+import type { Step } from "../../../../scripts/operations/deploy/plan.ts";
+import { openSigner, type SignerOptions } from "../../../../scripts/operations/deploy/signer.ts";
+import { importKeystore } from "../../../cluster/deployment/operator.ts";
+import { type Anvil, startAnvil } from "../../../support/anvil.ts";
+import { temporaryFolder } from "../../../support/folders.ts";
+import { patienceMs } from "../../../support/patience.ts";
+
+const gwei = 10n ** 9n;
+const wallet: Address = `0x${"a1".repeat(20)}`;
+const step: Step = { what: "pay", by: "anyone", to: wallet, data: "0x", value: 1n, gas: 21_000n };
+const nobody = { ledger: false, trezor: false, calldata: false };
+let anvil: Anvil;
+let account: Address;
+
+beforeAll(async () => {
+  anvil = await startAnvil();
+  [account] = (await anvil.rpc<readonly Address[]>("eth_accounts")) as readonly [Address];
+});
+afterAll(() => anvil?.stop());
+
+async function signerAt(priceMax = 10n * gwei, by: Partial<SignerOptions> = { unlocked: account }) {
+  const rpc = rpcEndpoint(anvil.url, 0, patienceMs);
+  const signer = await openSigner({ ...nobody, ...by }, { rpc, priceMax });
+  if (signer === null) throw new Error("nobody signs");
+  const send = () => carryOut(rpc, [step], { signer, tell: () => undefined }).then(() => "sent");
+  return { send };
+}
+
+/** The account of `importKeystore`. */
+const secondAccount = async () => (await anvil.rpc<readonly Address[]>("eth_accounts"))[1];
+
+const payMyself = () =>
+  anvil.rpc("eth_sendTransaction", [{ from: account, to: account, value: "0x1" }]);
+
+test("whatever the account sends after it was looked at stops a deployment, which can go on", async () => {
+  const { send } = await signerAt();
+  await payMyself();
+  await expect(send()).rejects.toThrow("cannot pay: the account has sent something else meanwhile");
+  expect(await (await signerAt()).send()).toBe("sent");
+});
+
+test("an account with a transaction under way is not used: it may be the same one", async () => {
+  await anvil.rpc("evm_setAutomine", [false]);
+  onTestFinished(() => anvil.rpc<void>("evm_setAutomine", [true]));
+  await payMyself();
+  await expect(signerAt()).rejects.toThrow(/has a transaction under way, with nonce \d+: run this/);
+  await anvil.rpc("evm_mine");
+  await signerAt();
+});
+
+test("no more is bid than was shown", async () => {
+  const { send } = await signerAt(1n);
+  await expect(send()).rejects.toThrow(/^cannot pay: .*fee/);
+});
+
+test("a keystore signs each transaction as it was planned, and one after the other", async () => {
+  const { options } = await importKeystore(temporaryFolder());
+  const [, keystore = "", , passwordFile = ""] = options;
+  const { send } = await signerAt(10n * gwei, { keystore, passwordFile });
+  expect([await send(), await send()]).toEqual(["sent", "sent"]);
+  expect(await anvil.rpc("eth_getBlockByNumber", ["latest", true])).toMatchObject({
+    transactions: [{ to: wallet, value: "0x1", nonce: "0x1", maxFeePerGas: "0x2540be400" }],
+  });
+  await anvil.rpc("eth_sendTransaction", [{ from: await secondAccount(), to: wallet }]);
+  await expect(send()).rejects.toThrow("cannot pay: the account has sent something else meanwhile");
+});
+
+test.each<Partial<SignerOptions>>([
+  { account: "operator", ledger: true },
+  { unlocked: wallet, calldata: true },
+])("%j is refused: one signs", async (both) => {
+  const chain = { rpc: rpcEndpoint(anvil.url, 0, patienceMs), priceMax: gwei };
+  await expect(openSigner({ ...nobody, ...both }, chain)).rejects.toThrow(
+    / and --\w+: expected one/,
+  );
+});
+
+test("without a terminal to ask for a password, the option for it is named", async () => {
+  const { options } = await importKeystore(temporaryFolder());
+  const [option = "", path = ""] = options;
+  const args = ["scripts/main.ts", "deploy", "--rpc", anvil.url, option, path];
+  // In its own session it has no terminal, whoever runs the test.
+  const child = spawn(process.execPath, args, {
+    detached: true,
+    stdio: ["ignore", "pipe", "pipe"],
+  });
+  expect(await text(child.stderr)).toMatch(/no terminal to ask .*: expected --password-file\n$/);
+});
+
+test("a password file with a byte-order mark is named as the fault", async () => {
+  const { options } = await importKeystore(temporaryFolder());
+  const [, keystore = "", , passwordFile = ""] = options;
+  await writeFile(passwordFile, "\ufeffsecret", "utf16le");
+  await expect(signerAt(gwei, { keystore, passwordFile })).rejects.toThrow("byte-order mark");
+});
+
+test("a keystore signs typed data as the chain does for the same account", async () => {
+  const { options } = await importKeystore(temporaryFolder());
+  const [, keystore = "", , passwordFile = ""] = options;
+  const governor = { chainId: 31_337, governor: wallet };
+  const vote = { proposal: `${2n ** 256n - 1n}`, side: "for", voter: account, nonce: "0" } as const;
+  const rpc = rpcEndpoint(anvil.url, 0, patienceMs);
+  const signedBy = async (by: Partial<SignerOptions>) => {
+    const signer = await openSigner({ ...nobody, ...by }, { rpc, priceMax: gwei });
+    return await signer?.signTyped(ballotToSign(governor, vote));
+  };
+  const signed = await signedBy({ keystore, passwordFile });
+  expect(signed).toMatch(/^0x[0-9a-f]{130}$/);
+  expect(signed).toBe(await signedBy({ unlocked: (await secondAccount()) as Address }));
+});

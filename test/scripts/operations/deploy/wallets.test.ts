@@ -1,0 +1,104 @@
+/** Which wallets `deploy` considers to be members. An error here would remove a running one. */
+
+import { writeFile } from "node:fs/promises";
+import { createServer, type Server } from "node:http";
+import type { AddressInfo } from "node:net";
+import { join } from "node:path";
+import { beforeEach, expect, test } from "vitest";
+import { findWallets } from "../../../../scripts/operations/deploy/wallets.ts";
+import { temporaryFolder } from "../../../support/folders.ts";
+import { listenLocally } from "../../../support/servers.ts";
+import { blankDeployment } from "../../commands/deploy/samples.ts";
+
+const walletOf = (digits: string) => `0x${digits.repeat(20)}` as const;
+const instance = "1d".repeat(20);
+let server: Server;
+let status: unknown;
+
+beforeEach(async () => {
+  server = createServer((_, response) => response.end(JSON.stringify(status)));
+  await listenLocally(server);
+});
+
+async function find(
+  known: `0x${string}` | null,
+  given: Readonly<Record<string, string>> = {},
+  there?: string,
+) {
+  const folder = there ?? (await folderOfTwo());
+  const deployment = {
+    ...blankDeployment,
+    chainId: 1,
+    kms: walletOf("5f"),
+    contract: walletOf("c0"),
+    members: { node1: known, node2: null },
+  };
+  return await findWallets(folder, deployment, given);
+}
+
+async function folderOfTwo(): Promise<string> {
+  const folder = temporaryFolder();
+  const { port } = server.address() as AddressInfo;
+  await writeFile(join(folder, "node1.env"), `ENDPOINT=http://127.0.0.1:${port}\nRPC_KEYS=\n`);
+  await writeFile(
+    join(folder, "node2.env"),
+    "ENDPOINT=https://{instanceId}-8080s.{gatewayDomain}\nGATEWAY_DOMAIN=gate.invalid\n",
+  );
+  return folder;
+}
+
+test("a node that is reached tells its wallet; one behind a gateway waits for its instance id", async () => {
+  status = { node: { wallet: walletOf("a1") } };
+  const { members, unknown } = await find(null);
+  expect(members).toEqual({ node1: walletOf("a1"), node2: null });
+  expect(unknown).toEqual({ node2: "its CVM is not known yet" });
+  const started = await find(null, { node2: instance });
+  const url = `https://${instance}-8080s.gate.invalid`;
+  expect(started.unknown).toEqual({
+    node2: expect.stringContaining(`${url} does not tell its wallet: `),
+  });
+});
+
+test("an instance id that leads nowhere yet says what its member's file lacks", async () => {
+  const folder = temporaryFolder();
+  await writeFile(join(folder, "node1.env"), "ENDPOINT=https://{instanceId}.{gatewayDomain}\n");
+  const { unknown } = await find(null, { node1: instance }, folder);
+  expect(Object.values(unknown)).toContainEqual(
+    expect.stringMatching(/node1.env does not tell where it is: GATEWAY_DOMAIN: not set/),
+  );
+});
+
+test("a known wallet stays unless it is asked about, or another is given", async () => {
+  status = { node: { wallet: walletOf("a2") } };
+  const node1 = async (given?: string) =>
+    Object.values((await find(walletOf("a1"), given ? { node1: given } : {})).members)[0];
+  expect(await node1()).toBe(walletOf("a1"));
+  expect(await node1(instance)).toBe(walletOf("a2"));
+  expect(await node1(walletOf("a3"))).toBe(walletOf("a3"));
+});
+
+test("a node that does not tell keeps the wallet that it was known by", async () => {
+  status = { node: { wallet: null }, waitingFor: "the guest agent: no answer" };
+  expect(await find(walletOf("a1"), { node1: instance })).toMatchObject({
+    members: { node1: walletOf("a1") },
+    unknown: {
+      node1: expect.stringMatching(/has no wallet yet: it waits for the guest agent: no answer$/),
+    },
+  });
+});
+
+test("what no account can be is no wallet: it would spoil the folder", async () => {
+  status = { node: { wallet: "0xA1" } };
+  expect(await find(null)).toMatchObject({
+    members: { node1: null },
+    unknown: { node1: expect.stringContaining("does not tell its wallet") },
+  });
+});
+
+test("one wallet is no two members", async () => {
+  status = { node: { wallet: walletOf("a1") } };
+  const twice = find(null, { node2: walletOf("a1") });
+  await expect(twice).rejects.toThrow(
+    `node1 and node2 have one wallet, ${walletOf("a1")}: expected`,
+  );
+});

@@ -1,0 +1,30 @@
+import { expect, test } from "vitest";
+import { warningsOfNames } from "../../../../scripts/operations/deployments/composeNames.ts";
+import type { SpecInput } from "../../../../scripts/operations/deployments/wanted.ts";
+
+const warningsOf = (settings: Partial<SpecInput>, neighbours = ["db"]) =>
+  warningsOfNames([{ name: "web", neighbours, whole: { image: "web:1", ...settings } }]);
+
+test.each([
+  [{ env: { URL: "postgres://ann:secret@db/shop" } }, "URL"],
+  [{ env: { URL: "http://db" } }, "URL"],
+  [{ env: { PEERS: "a:1,db:5432" } }, "PEERS"],
+  [{ env: { PGHOST: "db" } }, "PGHOST"],
+  [{ command: ["--store", "db:5432"] }, "its command"],
+])("another service's name as a host is pointed out: %j", (settings, place) => {
+  expect(warningsOf({ ...settings, uses: ["db"] })).toContain(
+    `  web has the host db in ${place}, and will not reach it.`,
+  );
+});
+
+test.each(["db", "db.cluster:9000", "http://db.cluster", "postgres://db:1234@other/db", "my-db:1"])(
+  "%s does not have that host",
+  (VALUE) => {
+    expect(warningsOf({ env: { VALUE }, uses: ["db"] })).toEqual([]);
+  },
+);
+
+test("a project without fronts gets the advice, and a single service does not", () => {
+  expect(warningsOf({}).join(" ")).toMatch(/Compose names.*--uses api/);
+  expect(warningsOf({}, [])).toEqual([]);
+});

@@ -1,0 +1,62 @@
+import { expect, test } from "vitest";
+import {
+  examineDeployment,
+  type Held,
+  judgeWord,
+} from "../../../../scripts/operations/deployments/evidence.ts";
+
+const digest = `sha256:${"4f".repeat(32)}`;
+const cluster = { chainId: 1, contract: "0xc" };
+const template = "5a".repeat(32);
+const deployment = { name: "web", image: `shop/web@${digest}`, replicas: 1, template };
+const asked = { cluster, nonce: "aa", ...deployment };
+const run = {
+  replica: "web/9-0",
+  image: "sha256:1",
+  digests: [`elsewhere/web@${digest}`],
+  template,
+};
+const word = { ...cluster, member: "0xa", nonce: "aa", deployment, runs: [run] };
+
+function judge(its: object) {
+  const text = JSON.stringify({ ...word, ...its });
+  const { steps, count } = judgeWord({ member: "0xa", text, step: "slot 0" }, asked);
+  return { results: steps.map(({ result }) => result), count };
+}
+
+test("an image counts by its digest, whatever it is called, and other deployments do not", () => {
+  const other = { replica: "web-2/9-0", image: "sha256:2", digests: [], template };
+  expect(judge({ runs: [run, other] })).toEqual({ results: ["ok"], count: 1 });
+  expect(judge({ runs: [other] })).toEqual({ results: ["ok"], count: 0 });
+});
+
+test.each([
+  ["another cluster's", { contract: "0xd" }],
+  ["another chain's", { chainId: 2 }],
+  ["another member's", { member: "0xb" }],
+  ["an old one", { nonce: "bb" }],
+  ["newer than a proof of fewer replicas", { deployment: { ...deployment, replicas: 2 } }],
+  ["newer than a proof of what was removed", { deployment: null }],
+  ["about another deployment", { deployment: { ...deployment, name: "web-2" } }],
+  ["one with another image", { runs: [{ ...run, digests: ["shop/web@sha256:2"] }] }],
+  ["one with another template", { runs: [{ ...run, template: "5b".repeat(32) }] }],
+  ["one that names no template", { runs: [{ ...run, template: "" }] }],
+  ["no word at all", { runs: null }],
+])("a quoted text that is %s fails", (_, its) => {
+  expect(judge(its)).toEqual({ results: ["failed"], count: 0 });
+});
+
+test.each([
+  [
+    "names a member twice",
+    [
+      { member: "0xa", problem: "" },
+      { member: "0xa", problem: "" },
+    ],
+  ],
+  ["names no member", []],
+])("an answer that %s is none", async (_, members) => {
+  const text = async () => JSON.stringify({ desired: {}, members });
+  const steps = await examineDeployment({ text }, "web", {} as Held);
+  expect(steps).toEqual([expect.objectContaining({ result: "failed", step: "answer" })]);
+});

@@ -1,0 +1,61 @@
+import { connect, createServer } from "node:net";
+import { text } from "node:stream/consumers";
+import { expect, onTestFinished, test } from "vitest";
+import { forward, openFront } from "../../../../scripts/operations/deployments/forward.ts";
+import type { Cluster } from "../../../../scripts/operations/deployments/open.ts";
+import { listenLocally, portOf } from "../../../support/servers.ts";
+
+const host = "127.0.0.1";
+const gone = `http://${host}:1`;
+
+/** Answers once the client has sent everything. @returns the replica's URL */
+async function startReplica(name: string): Promise<string> {
+  const server = createServer({ allowHalfOpen: true }, async (client) => {
+    client.end(`${name} heard ${await text(client)}`);
+  });
+  return `http://${host}:${await listenLocally(server)}`;
+}
+
+/** @returns a function that sends a text through the front and returns the answer; "" if there is none */
+async function open(look: () => Promise<readonly string[]>) {
+  const front = await openFront(0, look);
+  onTestFinished(() => void front.close());
+  return (words: string): Promise<string> => {
+    const client = connect(portOf(front), host);
+    client.end(words);
+    return text(client).catch(() => "");
+  };
+}
+
+test("connections go to one replica after the other, and past those that take none", async () => {
+  const urls = [await startReplica("a"), gone, await startReplica("b")];
+  const say = await open(async () => urls);
+  const answers = [await say("1"), await say("1"), await say("1"), await say("1")];
+  expect(new Set(answers)).toEqual(new Set(["a heard 1", "b heard 1"]));
+});
+
+test("it follows replicas that move; while nobody can tell where, it goes on with those it knows", async () => {
+  const [a, b] = [await startReplica("a"), await startReplica("b")];
+  let look = async (): Promise<readonly string[]> => [a];
+  const say = await open(() => look());
+  let looks = 0;
+  look = async () => {
+    looks += 1;
+    throw new Error("no member answers");
+  };
+  await expect.poll(() => looks).toBeGreaterThan(0);
+  expect(await say("1")).toBe("a heard 1");
+  look = async () => [b];
+  await expect.poll(() => say("2")).toBe("b heard 2");
+  look = async () => [];
+  await expect.poll(() => say("3")).toBe("");
+});
+
+test.each([
+  [{ port: 80, published: null }, "it has 8000, 9000"],
+  [{ port: 8080, published: 8000 }, "it has 8000, 9000"],
+])("a port that it does not have is refused: %j", async (port, why) => {
+  const spec = { ports: [{ port: 8000 }, { port: 9000 }] };
+  const cluster = { call: async () => ({ spec, replicas: [] }) } as unknown as Cluster;
+  await expect(forward(cluster, { name: "web", port })).rejects.toThrow(why);
+});

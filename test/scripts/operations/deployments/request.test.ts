@@ -1,0 +1,74 @@
+import { expect, test } from "vitest";
+import { RefusedError } from "../../../../node/client/index.ts";
+import { deploymentSpec } from "../../../../node/src/services/deployments/spec.ts";
+import { parseImageOptions } from "../../../../scripts/commands/deployment/cli.ts";
+import type { Cluster } from "../../../../scripts/operations/deployments/open.ts";
+import { requestFor, requireAccepted } from "../../../../scripts/operations/deployments/request.ts";
+
+import { wantedOf } from "../../../../scripts/operations/deployments/wanted.ts";
+
+/** @param spec the spec of the deployment with that name; null if there is none */
+function clusterWith(spec: object | null) {
+  const problem = {
+    status: 404,
+    code: "deployment.unknown",
+    title: "",
+    outcome: "definite",
+  } as const;
+  const call = async () => {
+    if (spec !== null) return { spec };
+    throw new RefusedError(problem, { outcome: "definite", idempotencyKey: null });
+  };
+  return { call: call as unknown as Cluster["call"], seal: async () => "sealed" };
+}
+
+const wanted = { name: "web", settings: { image: "web:2", resources: { cpu: 1 } }, secrets: {} };
+
+test("one that exists is sent what was said alone, and keeps the rest", async () => {
+  const before = deploymentSpec.parse({
+    image: "web:1",
+    replicas: 3,
+    env: { A: "1" },
+    ports: [{ port: 80 }],
+    resources: { cpu: 2, memoryMb: 64 },
+  });
+  const { body, whole, kept } = await requestFor(clusterWith(before), wanted);
+  expect(body).toEqual(wanted.settings);
+  expect(whole).toEqual({ ...before, image: "web:2", resources: { cpu: 1, memoryMb: 64 } });
+  expect([...kept].sort()).toEqual(["env", "ports", "replicas", "resources.memoryMb"]);
+});
+
+test("a check may ask a port that is there already", async () => {
+  const before = deploymentSpec.parse({ image: "web:1", ports: [{ port: 80 }] });
+  const settings = { image: "web:2", health: { kind: "tcp", port: 80 } } as const;
+  const { body } = await requestFor(clusterWith(before), { ...wanted, settings });
+  expect(body).toEqual(settings);
+  await expect(requestFor(clusterWith(null), { ...wanted, settings })).rejects.toThrow(
+    "health.port",
+  );
+});
+
+test.each([
+  [["web:1", "--at-most-once", "--replicas", "2"], "replicas: expected at most 1 with"],
+  [["Web:1"], "image: expected an image, such as"],
+  [["web:1", "--capability", "SYS_ADMIN"], "capabilities.0: expected"],
+  [["web:1", "--name", "Web"], "name: expected a name"],
+])("what cannot be is refused before anything is sent: %j", async (args, reason) => {
+  const { image, ...given } = parseImageOptions(args);
+  const [first = wanted] = await wantedOf(image, given);
+  const asked = requestFor(clusterWith(null), first);
+  await expect(asked).rejects.toThrow(reason);
+});
+
+test("a new one keeps nothing, and has its secrets sealed", async () => {
+  const { whole, kept } = await requestFor(clusterWith(null), { ...wanted, secrets: { A: "1" } });
+  expect([whole, kept]).toEqual([{ ...wanted.settings, sealedEnv: "sealed" }, []]);
+});
+
+test("a service that the members would refuse is named before any is changed", async () => {
+  const requests = [{ name: "web", whole: { image: "web:2" } }];
+  await requireAccepted(clusterWith({}), requests);
+  await expect(requireAccepted(clusterWith(null), requests)).rejects.toThrow(
+    "nothing was changed, because of web: ",
+  );
+});

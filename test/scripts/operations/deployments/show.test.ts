@@ -1,0 +1,54 @@
+import { expect, test } from "vitest";
+import { listText, textOf } from "../../../../scripts/operations/deployments/show.ts";
+import type { Shown } from "../../../../scripts/operations/deployments/wait.ts";
+
+const names = new Map([["0xa", "node2"]]);
+const own = { id: "9-0", slot: 1, member: "0xa", exitCode: null, restarts: 0, urls: [] };
+const well = { ...own, generation: 7, state: "healthy", reason: null };
+const old = { ...well, generation: 3 };
+const done = { ...well, state: "exited", exitCode: 0 };
+
+test.each([
+  ["3 of 3", [well, well, well]],
+  ["0 of 3 new, 3 old", [old, old, old, { ...well, state: "unhealthy" }]],
+  ["2 of 3 new, 1 old", [well, well, old]],
+  ["0 of 3, 1 done, 1 failed", [done, { ...done, exitCode: 1 }]],
+])("%s are healthy, as a person is told", (expected, replicas) => {
+  const spec = { replicas: 3, image: "web:3", command: [], policy: { restart: "never" } };
+  const its = { name: "web", generation: 7, image: "web:3", waiting: null, urls: [] };
+  const shown = { ...its, spec, replicas } as unknown as Shown;
+  expect(listText([shown])).toContain(`web   ${expected}  `);
+  expect(textOf(shown, names)).toContain(`healthy: ${expected}\n`);
+});
+
+test("one that has ended shows its exit code, and whether that is all there was to do", () => {
+  const spec = { replicas: 2, image: "web:3", command: [], policy: { restart: "never" } };
+  const replicas = [done, { ...done, member: "0xb", exitCode: 3 }];
+  const its = { name: "web", generation: 7, image: "web:3", waiting: null, urls: [] };
+  const text = textOf({ ...its, spec, replicas } as unknown as Shown, names);
+  expect(text).toContain("9-0      node2   done, exit code 0    0\n");
+  expect(text).toMatch(/9-0 {6}0xb {5}exited, exit code 3 {2}0$/);
+});
+
+test.each([
+  [{ entrypoint: ["anvil"], command: ["--host", "a b"] }, "runs: anvil --host 'a b'"],
+  [{ command: ["anvil"] }, "runs: the image's entrypoint, if it has one, with anvil"],
+])("what a replica runs is shown: %j", (spec, line) => {
+  const shown = { name: "web", image: "web:3", waiting: null, replicas: [], spec };
+  expect(textOf(shown as unknown as Shown, names)).toContain(line);
+});
+
+test("fronts, the deployments that it uses, and the room of its volumes are shown", () => {
+  const volumes = [{ name: "data", path: "/data" }];
+  const spec = { command: [], front: [{ at: 9_000, port: 80 }], uses: ["api"], volumes };
+  const shown = { name: "web", image: "web:3", waiting: null, replicas: [], spec };
+  expect(
+    textOf(shown as unknown as Shown, names)
+      .split("\n")
+      .slice(3),
+  ).toEqual([
+    "front: port 9000 of every member leads to port 80",
+    "uses: the fronts of api, at api.cluster",
+    "volume: data at /data, limited only by its member's disk",
+  ]);
+});

@@ -1,0 +1,115 @@
+import { expect, test } from "vitest";
+import type { Cluster } from "../../../../scripts/operations/deployments/open.ts";
+import {
+  adviceFor,
+  type Shown,
+  untilHealthy,
+} from "../../../../scripts/operations/deployments/wait.ts";
+
+const replica = {
+  id: "9-0",
+  slot: 1,
+  member: "0xa",
+  generation: 7,
+  wanted: true,
+  reason: null,
+  restarts: 0,
+};
+const spec = { replicas: 1, health: { kind: "tcp" }, policy: { restart: "always" } };
+const shop = { spec, generation: 7, image: "shop@sha256:1", waiting: null };
+
+/** @param looks the states that a member shows, in order */
+async function wait(...looks: readonly object[]) {
+  return waitFor(60_000, ...looks);
+}
+
+async function waitFor(timeoutMs: number, ...looks: readonly object[]) {
+  const left = looks.map((look) => ({ ...shop, ...look }));
+  const call = (async () => (left.length > 1 ? left.shift() : left[0])) as unknown;
+  const said: string[] = [];
+  const say = (line: string) => said.push(line.replace(/^\[.*\] /, ""));
+  const cluster = { call: call as Cluster["call"], names: async () => new Map([["0xa", "node2"]]) };
+  const { problem } = await untilHealthy(cluster, "shop", { timeoutMs, say });
+  return { problem, said };
+}
+
+test("it tells each change once, and ends when all are healthy and none is an old one", async () => {
+  const old = { ...replica, id: "3-0", generation: 3, state: "healthy" };
+  const [starting, healthy] = ["starting", "healthy"].map((state) => ({ ...replica, state }));
+  const { problem, said } = await wait(
+    { replicas: [old, starting] },
+    { replicas: [old, starting] },
+    { replicas: [old, healthy] },
+    { replicas: [healthy] },
+  );
+  expect(problem).toBeNull();
+  expect(said).toEqual([
+    "3-0 at node2: healthy",
+    "9-0 at node2: starting",
+    "9-0 at node2: healthy",
+  ]);
+});
+
+test("without an engine at any member it ends at once, with the remedy", async () => {
+  const waiting = "no member can: it has no container engine (DOCKER_SOCKET)";
+  const look = { image: null, waiting, replicas: [] };
+  expect((await wait(look, { replicas: [{ ...replica, state: "healthy" }] })).problem).toBe(
+    waiting,
+  );
+  expect(adviceFor({ ...shop, ...look } as unknown as Shown)).toContain("compose/workloads.yaml");
+});
+
+test("nobody is sent to the logs of what never ran", () => {
+  const replicas = [{ ...replica, state: "exited", exitCode: null }];
+  expect(adviceFor({ ...shop, replicas } as unknown as Shown)).not.toContain("logs");
+});
+
+test("one that fails again and again is waited for no more, and says why", async () => {
+  const exited = { ...replica, state: "exited", reason: "it ended with 1: no such table" };
+  const { problem } = await wait(
+    { replicas: [exited] },
+    { replicas: [{ ...exited, restarts: 3 }] },
+  );
+  expect(problem).toBe("9-0 at node2: exited, it ended with 1: no such table");
+});
+
+test.each([
+  ["never", 0, null],
+  ["on-failure", 0, null],
+  ["never", 1, "9-0 at node2: exited, no rows"],
+  ["never", null, "9-0 at node2: exited, no rows"],
+])(
+  "with restart: %s, one that has ended with %j has this problem: %j",
+  async (restart, exitCode, expected) => {
+    const exited = { ...replica, state: "exited", exitCode, reason: "no rows" };
+    const { problem } = await wait({ replicas: [exited], spec: { ...spec, policy: { restart } } });
+    expect(problem).toBe(expected);
+  },
+);
+
+test("whose time is up has the reason of one that fails, whatever came after it and beside it", async () => {
+  const failing = { ...replica, state: "unhealthy", reason: "port 80: no answer" };
+  const well = { ...replica, id: "9-1", state: "healthy" };
+  const { problem } = await waitFor(
+    ...[1, { replicas: [failing, well] }, { replicas: [{ ...replica, state: "starting" }, well] }],
+  );
+  const why = "9-0 at node2: unhealthy, port 80: no answer";
+  expect(problem).toBe(`it is not healthy after 0.001 s: ${why}`);
+});
+
+test.each([
+  ["always", 1, null, "Members go on trying. `dstack-cluster deployment logs shop`"],
+  ["always", 0, null, "A task that runs once takes `--restart never`."],
+  ["never", 1, null, "Nothing starts it again."],
+  ["always", 1, "shop:1", "by `dstack-cluster deployment rollback shop`, or end it by"],
+])(
+  "with restart: %s, exit code %i and %j before it, a person is told: %s",
+  (restart, exitCode, formerImage, expected) => {
+    const replicas = [{ ...replica, state: "exited", exitCode }];
+    const its = { ...shop, name: "shop", spec: { policy: { restart } }, replicas, formerImage };
+    const advice = adviceFor(its as unknown as Shown);
+    expect(advice).toContain(expected);
+    expect(advice).toContain("deployment remove shop");
+    expect(advice.includes("rollback")).toBe(formerImage !== null);
+  },
+);

@@ -1,0 +1,67 @@
+/** How the doctor judges endpoints that disagree, lag, or refuse calls. */
+import { expect, test } from "vitest";
+import { type Endpoint, RpcRefusal } from "../../../../node/src/chain/endpoints/rpc.ts";
+import { lookAtChain } from "../../../../scripts/operations/doctor/chain.ts";
+
+type Habits = {
+  readonly fork?: string;
+  readonly newest?: number;
+  /** How many seconds its newest block is ahead of this machine's clock. */
+  readonly aheadS?: number;
+  /** How many calls it accepts in total. */
+  readonly calls?: number;
+  readonly forgets?: boolean;
+};
+
+function endpoint(name: string, habits: Habits = {}): Endpoint {
+  const { fork = "a", newest = 200_000, aheadS = -3, calls = 1_000, forgets = false } = habits;
+  let left = calls;
+  const hex = (value: number) => `0x${value.toString(16)}`;
+  return {
+    name,
+    call(method, [first]) {
+      if (--left < 0) return Promise.reject(new RpcRefusal(-32_005, "too many calls", null));
+      if (method === "eth_getBalance" && forgets) {
+        return Promise.reject(new RpcRefusal(-32_000, "missing trie node", null));
+      }
+      if (method !== "eth_getBlockByNumber") return Promise.resolve("0x1");
+      const number = first === "latest" ? newest : Number(first);
+      const hash = `0x${Buffer.from(`${fork}${number}`).toString("hex").padStart(64, "0")}`;
+      const timestamp = hex(Math.round(Date.now() / 1_000) + aheadS);
+      const parentHash = `0x${"00".repeat(32)}`;
+      return Promise.resolve({ number: hex(number), hash, parentHash, timestamp });
+    },
+  };
+}
+
+const look = async (endpoints: readonly Endpoint[]) =>
+  (await lookAtChain(endpoints, 2, 0)).map(({ check, result, found }) => [result, check, found]);
+
+test("endpoints that agree are well, also where they forget old states", async () => {
+  const [one, , agreement, clock] = await look([endpoint("a", { forgets: true }), endpoint("b")]);
+  expect(one).toEqual(["well", "a", expect.stringMatching(/keeps recent states, which is enough/)]);
+  expect(agreement).toEqual(["well", "endpoints", "2 of 2 that answer agree, 2 must"]);
+  expect(clock).toEqual(["well", "clock", expect.stringMatching(/^the newest block is \d s old$/)]);
+});
+
+test("one on another fork is doubtful; without a quorum that agrees the cluster is ill", async () => {
+  const [a, b, other] = [endpoint("a"), endpoint("b"), endpoint("c", { fork: "x" })];
+  expect((await look([a, b, other]))[3]?.[0]).toBe("doubtful");
+  expect((await look([a, other]))[2]).toEqual([
+    ...["ill", "endpoints", "1 of 2 that answer agree, 2 must"],
+  ]);
+});
+
+test("one that lags, and one that refuses calls, are doubtful", async () => {
+  const late = endpoint("late", { newest: 199_990 });
+  const [, , agreement] = await look([endpoint("a"), late]);
+  expect(agreement).toEqual(["doubtful", "endpoints", expect.stringMatching(/10 blocks apart$/)]);
+  const [strict] = await look([endpoint("strict", { calls: 12 }), endpoint("b")]);
+  expect(strict).toEqual(["doubtful", "strict", expect.stringMatching(/refused 10 of 20 calls/)]);
+});
+
+test("a clock behind the chain's is ill", async () => {
+  const ahead = { aheadS: 60 };
+  const diagnoses = await look([endpoint("a", ahead), endpoint("b", ahead)]);
+  expect(diagnoses.at(-1)).toEqual(["ill", "clock", expect.stringMatching(/^it is \d\d s behind/)]);
+});

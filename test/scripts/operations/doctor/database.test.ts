@@ -1,0 +1,38 @@
+/** The doctor's findings about a real PostgreSQL. */
+import { expect, onTestFinished, test } from "vitest";
+import { layout } from "../../../../node/src/services/mirror/layout.ts";
+import { lookAtDatabase } from "../../../../scripts/operations/doctor/database.ts";
+import { createServer, findPostgres } from "../../../support/postgres.ts";
+import { freePort } from "../../../support/processes.ts";
+
+async function look(url: string, isBesideNodes = false): Promise<string> {
+  const [diagnosis] = await lookAtDatabase(url, { timeoutMs: 30_000, isBesideNodes });
+  return `${diagnosis?.result}: ${diagnosis?.found}`;
+}
+
+test("a database is ill if members could not write their mirror there", async ({ skip }) => {
+  const postgres = findPostgres();
+  if (typeof postgres === "string") return skip(postgres);
+  const server = createServer(postgres, await freePort());
+  onTestFinished(() => server.throwAway());
+  await server.begin();
+  await server.query("CREATE USER guest PASSWORD 'hunter2'");
+  const guest = server.url.replace("//postgres:", "//guest:");
+  expect(await look(server.url)).toMatch(/^well: .* has none yet$/);
+  expect(await look(guest)).toMatch(/^ill: guest may not write/);
+  expect(await look(server.url.replace("hunter2", "wrong"))).toMatch(
+    /^ill: .*password authentication failed/,
+  );
+
+  await server.query(`${layout}; INSERT INTO dstack_cluster.mirror VALUES ('0x1', 42)`);
+  expect(await look(server.url)).toMatch(/^well: 127.0.0.1:\d+ has the mirror up to revision 42$/);
+  expect(await look(guest)).toMatch(/^ill: guest may not write/);
+  await server.query("ALTER USER postgres SET default_transaction_read_only = on");
+  expect(await look(server.url)).toMatch(/^ill: .* is read-only$/);
+});
+
+test("one that is out of reach is ill only where the nodes are", async () => {
+  const url = `postgres://user:hunter2@127.0.0.1:${await freePort()}/mirror`;
+  expect(await look(url, true)).toMatch(/^ill: .*ECONNREFUSED/);
+  expect(await look(url)).toMatch(/^doubtful: (?!.*hunter2)/);
+});

@@ -1,0 +1,38 @@
+/** What `doctor` examines without a deployment. test/cluster has it look at a cluster that runs. */
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { main } from "../../../../scripts/commands/doctor/main.ts";
+import { identityOf } from "../../../../scripts/lib/identity.ts";
+import { lookAtProcesses } from "../../../../scripts/operations/doctor/local.ts";
+import { lookAtEngine } from "../../../../scripts/operations/doctor/machine.ts";
+import { temporaryFolder } from "../../../support/folders.ts";
+
+test("a folder without a cluster is ill, with the command that starts one", async () => {
+  expect(await main(["--data-dir", temporaryFolder()])).toMatchObject({
+    exitCode: 1,
+    text: expect.stringMatching(/^FAIL +local cluster +there is no cluster in .*start/),
+  });
+});
+
+test("a deployment that is named is never replaced by the local cluster", async () => {
+  const folder = temporaryFolder();
+  await expect(main(["--dir", folder])).rejects.toThrow(`there is no deployment in ${folder}`);
+  await expect(main(["--dir", folder, "--data-dir", folder])).rejects.toThrow("expected one of");
+});
+
+test("processes that the record has forgotten are named as ended", () => {
+  const own = identityOf(process.pid) ?? expect.unreachable();
+  const processes = ["chain", "node1"].map((name) => ({ ...own, name }));
+  const nodes = [1, 2].map((number) => ({ number, wallet: null, leaving: false }));
+  expect(lookAtProcesses({ nodes, processes }, { dataDir: "here" })).toMatchObject({
+    result: "ill",
+    found: "ended: simulator, node2",
+  });
+});
+
+test("a socket without an engine is ill, by its path", async () => {
+  const socket = join(temporaryFolder(), "docker.sock");
+  expect(await lookAtEngine(socket)).toMatchObject([
+    { check: "container engine", result: "ill", found: expect.stringContaining(socket) },
+  ]);
+});

@@ -1,0 +1,28 @@
+import { expect, test } from "vitest";
+import { memberName } from "../../../../scripts/operations/deploy/deployment.ts";
+import { lookAtClients } from "../../../../scripts/operations/doctor/members.ts";
+import { patienceMs } from "../../../support/patience.ts";
+import { serveHttp } from "../../../support/servers.ts";
+
+test("a member that answers 503 tells the whole reason, each once", async () => {
+  const waitingFor = `the contract to list the wallet 0x${"a1".repeat(20)}`;
+  const detail = `the node is starting: it waits for ${waitingFor}`;
+  const attestation = `others refuse it: device: expected one that the contract allows`;
+  const endpoint = await serveHttp(({ url }, response) => {
+    response.statusCode = url === "/health" ? 503 : 200;
+    const problem = { type: "about:blank", title: "node.unhealthy", status: 503, detail };
+    response.end(JSON.stringify(url === "/health" ? problem : { waitingFor, attestation }));
+  });
+  const looked = await lookAtClients({ name: "node3", member: { endpoint } }, patienceMs);
+  expect(looked).toMatchObject({
+    check: "node3: clients",
+    result: "ill",
+    found: `${endpoint}/health: status 503, ${detail}; ${attestation}`,
+  });
+});
+
+test("a member goes by the name that the deployment has for its wallet, not by its slot", () => {
+  const members = { node1: `0x${"a1".repeat(20)}`, node3: `0x${"a3".repeat(20)}` } as const;
+  expect(memberName(members, members.node3)).toBe("node3");
+  expect(memberName(members, `0x${"a2".repeat(20)}`)).toBeNull();
+});

@@ -1,0 +1,139 @@
+import { readdir, readFile, symlink, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import * as AbiFunction from "ox/AbiFunction";
+import { expect, test } from "vitest";
+import { RefusedError } from "../../../../node/client/index.ts";
+import { jobBookAbi } from "../../../../node/src/chain/abi/jobBook.abi.ts";
+import type { Endpoint } from "../../../../node/src/chain/endpoints/rpc.ts";
+import { cidOf } from "../../../../node/src/services/content/cid.ts";
+import { look, type Shown, textOf } from "../../../../scripts/operations/jobs/show.ts";
+import { contentOf } from "../../../../scripts/operations/worker/content.ts";
+import type { Market } from "../../../../scripts/operations/worker/market.ts";
+import { temporaryFolder } from "../../../support/folders.ts";
+
+const book = `0x${"b0".repeat(20)}`;
+const shown: Shown = {
+  id: "c1",
+  status: "submitted",
+  creator: "0xc",
+  worker: "0xa",
+  progress: 100,
+  reward: "500000000000000000",
+  token: null,
+  endsAt: 1_000_000_000,
+  result: [],
+  lastError: null,
+  disputeReason: null,
+  chain: { book, closedIn: null },
+};
+const own = new TextEncoder().encode("7");
+
+/** The contract, which keeps this fee for the job. */
+function chainWith(feeBasisPoints: number): Endpoint {
+  const jobOf = AbiFunction.fromAbi(jobBookAbi, "jobOf");
+  const nobody = `0x${"00".repeat(20)}` as const;
+  const job = { creator: nobody, expiresAt: 0n, feeBasisPoints, provider: nobody, token: nobody };
+  const kept = { ...job, escrow: 0n, funding: `0x${"00".repeat(32)}` as const };
+  const call = async () => AbiFunction.encodeResult(jobOf, kept);
+  return { call } as unknown as Endpoint;
+}
+
+function marketWith(job: Shown, output: string | null, file: Uint8Array, rpc = chainWith(0)) {
+  const unknown = { status: 404, code: "output.none", title: "None", outcome: "definite" } as const;
+  const ask = async (route: string) => {
+    if (!route.endsWith("/output")) return job;
+    if (output !== null) return { output };
+    throw new RefusedError(unknown, { outcome: "definite", idempotencyKey: null });
+  };
+  const market = { ask, raw: async () => file, signUpload: () => "" } as unknown as Market;
+  return { market, content: contentOf(market), rpc };
+}
+
+test("a creator is told who has the job, what it printed, and until when to look at it", async () => {
+  const text = textOf(await look(marketWith(shown, "7 words\n", own), { id: "c1" }));
+  expect(text.split("\n")).toEqual([
+    "c1",
+    "state     submitted: look at the result until 2001-09-09T01:46:40.000Z; then it is paid unless you dispute it",
+    "worker    0xa",
+    "progress  100 %",
+    "reward    0.5",
+    "it printed:",
+    "7 words",
+  ]);
+});
+
+test("an open job says which workers it no longer waits for", async () => {
+  const open = { ...shown, status: "open", failedBy: ["0xa", "0xb", "0xa", "0xa"] };
+  const text = textOf(await look(marketWith(open, null, own), { id: "c1" }));
+  expect(text).toContain("open: it waits for a worker other than 0xa, and can be handed in until");
+  const postponed = { ...open, isPostponed: true, after: ["c2"], afterState: "confirmed" };
+  const later = textOf(await look(marketWith(postponed, null, own), { id: "c1" }));
+  expect(later).toContain("open: it waits for c2 to be confirmed, and can");
+});
+
+test("a job without a description is not said to wait for a worker", async () => {
+  const bare = { ...shown, status: "open", kind: null };
+  const text = textOf(await look(marketWith(bare, null, own), { id: "c1" }));
+  expect(text).toContain('no description yet, so no worker can begin; "job cancel c1"');
+});
+
+test("what is missing of the reward is said to be the fee", async () => {
+  const text = textOf(await look(marketWith(shown, null, own, chainWith(150)), { id: "c1" }));
+  expect(text).toMatch(/^reward +0\.5, after a fee of 1\.5 % that votes have set$/m);
+});
+
+test("of a dispute the reason is shown, and of one that is over where the money is", async () => {
+  const textFor = async (its: Partial<Shown>) =>
+    textOf(await look(marketWith({ ...shown, ...its }, null, own), { id: "c1" }));
+  const disputed = await textFor({ status: "disputed", disputeReason: "it is empty" });
+  expect(disputed).toMatch(/^dispute +it is empty$/m);
+  expect(await textFor({ status: "confirmed" })).toContain('"job settle c1" moves the money');
+  const paid = { status: "confirmed", chain: { book, closedIn: "0x7a" } };
+  expect(await textFor(paid)).toContain("the money was moved in 0x7a");
+});
+
+test("the files of a result are what their CIDs say, or are not written", async () => {
+  const dir = join(temporaryFolder(), "result");
+  const cid = await cidOf(own);
+  const job = { ...shown, result: [cid] };
+  const forged = marketWith(job, null, new TextEncoder().encode("8"));
+  await expect(look(forged, { id: "c1", dir })).rejects.toThrow(`in place of ${cid}`);
+  expect(await readdir(dir)).toEqual([]);
+  await look(marketWith(job, null, own), { id: "c1", dir });
+  expect(await readFile(join(dir, cid), "utf8")).toBe("7");
+});
+
+async function written(name: string, dir: string, byCid = false) {
+  const job = { ...shown, result: [await cidOf(own)], resultNames: [name] };
+  const looked = await look(marketWith(job, null, own), { id: "c1", dir, byCid });
+  return { text: textOf(looked), files: (await readdir(dir, { recursive: true })).sort() };
+}
+
+test("they get their names beside their CIDs, unless that would hide a file or leave the folder", async () => {
+  const cid = await cidOf(own);
+  const dir = temporaryFolder();
+  for (const _ of ["first", "again"]) {
+    const { text, files } = await written("a/b", dir);
+    expect(files).toEqual(["a", "a/b", cid]);
+    expect(text).not.toContain("only by CID");
+  }
+  expect(await readFile(join(dir, "a/b"), "utf8")).toBe("7");
+  for (const name of ["../a", ".git/config"]) {
+    expect((await written(name, temporaryFolder())).files).toEqual([cid]);
+  }
+  expect((await written("a", temporaryFolder(), true)).files).toEqual([cid]);
+});
+
+test.for(["creator.key", "creator.key/a", "link/a", "dangling", "é".repeat(200)])(
+  "a name that cannot be written (%#) harms nothing, and its file is there by CID",
+  async (name) => {
+    const [dir, outside] = [temporaryFolder(), temporaryFolder()];
+    await writeFile(join(dir, "creator.key"), "mine");
+    await symlink(outside, join(dir, "link"));
+    await symlink(join(outside, "new"), join(dir, "dangling"));
+    expect((await written(name, dir)).text).toContain(`only by CID  ${name}: `);
+    expect(await readFile(join(dir, await cidOf(own)), "utf8")).toBe("7");
+    expect(await readFile(join(dir, "creator.key"), "utf8")).toBe("mine");
+    expect(await readdir(outside)).toEqual([]);
+  },
+);

@@ -1,0 +1,69 @@
+/** The keys of services in a move. test/cluster/move.test.ts has the whole command. */
+import { hash } from "node:crypto";
+import { expect, test } from "vitest";
+import { bytesOf, startingWith } from "../../../../node/src/store/bytes.ts";
+import {
+  concerned,
+  copyKeys,
+  lossesOf,
+  nameOf,
+  readCarried,
+} from "../../../../scripts/operations/move/keys.ts";
+import { type Etcd, openEtcd } from "../../../../scripts/operations/store/etcd.ts";
+import { host, start } from "../../../node/http/wire.ts";
+import { loneStore } from "../../../support/loneStore.ts";
+
+async function storeWith(keys: readonly string[], guarded: readonly string[] = []): Promise<Etcd> {
+  const options = { rootPassword: null, guarded: guarded.map((key) => startingWith(bytesOf(key))) };
+  const { server } = await start({ store: loneStore(options) });
+  const etcd = await openEtcd({ url: `http://${host}:${server.port}`, user: null, pin: null });
+  for (const key of keys) await etcd.ask("kv/put", { key: btoa(key), value: btoa("1") });
+  return etcd;
+}
+
+test("a service's tables are copied, unless they are guarded or bound to the old contract", async () => {
+  const copied = ["jobs/1", "dstack-cluster/counter", "dstack-cluster/desks/rooms/a"];
+  const bound = [
+    "dstack-cluster/move",
+    "dstack-cluster/nonces/0x1",
+    "dstack-cluster/reputation/wallet",
+  ];
+  const bills = "dstack-cluster/desks/bills";
+  const old = await storeWith([...copied, ...bound, `${bills}/1`]);
+  const next = await storeWith(["stale"], [`${bills}/`]);
+
+  const [wanted, present] = [await readCarried(old), await readCarried(next)];
+  expect(await copyKeys(next, { etcd: old, keys: wanted }, present.carried)).toEqual([bills]);
+  const after = await readCarried(next);
+  expect(after.carried.map(nameOf)).toEqual(copied);
+  expect([...after.services]).toEqual([]);
+  for (const etcd of [old, next]) etcd.close();
+});
+
+test("a leased key of the target counts as replaced, and loses its lease", async () => {
+  const [old, next] = [await storeWith(["a"]), await storeWith([])];
+  await next.ask("lease/grant", { ID: "7", TTL: "3600" });
+  for (const key of ["a", "lock"]) {
+    await next.ask("kv/put", { key: btoa(key), value: btoa("1"), lease: "7" });
+  }
+
+  const wanted = await readCarried(old);
+  const present = concerned(await readCarried(next), wanted);
+  expect(lossesOf(present, wanted.carried)).toEqual({ deleted: [], replaced: ["a"] });
+  await copyKeys(next, { etcd: old, keys: wanted }, present);
+  const { carried, leased } = await readCarried(next);
+  expect([carried.map(nameOf), leased.map(nameOf)]).toEqual([["a"], ["lock"]]);
+  for (const etcd of [old, next]) etcd.close();
+});
+
+test("the clients' values are not kept in memory, and are copied as they were when they were read", async () => {
+  const [old, next] = [await storeWith(["a"]), await storeWith([])];
+  const wanted = await readCarried(old);
+  expect(wanted.carried).toMatchObject([{ value: null }]);
+  await old.ask("kv/put", { key: btoa("a"), value: btoa("later") });
+  await copyKeys(next, { etcd: old, keys: wanted }, []);
+  const copied = await readCarried(next);
+  expect(copied.carried).toEqual(wanted.carried);
+  expect(copied.hash.digest("hex")).toBe(hash("sha256", `${btoa("a")} ${btoa("1")}\n`));
+  for (const etcd of [old, next]) etcd.close();
+});

@@ -1,0 +1,48 @@
+import { expect, test } from "vitest";
+import type { Proof } from "../../../../node/src/runtime/proofs/proof.ts";
+import { counterKey } from "../../../../node/src/stateMachine/counter.ts";
+import { isProof, verifyProof } from "../../../../scripts/operations/receipts/proof.ts";
+import { proofOf, receiptOf, roster } from "../../commands/receipt/samples.ts";
+
+const [present, absent] = [await proofOf(counterKey), await proofOf("none")];
+const held = present.held ?? expect.fail();
+const otherHash = `0x${"12".repeat(32)}` as const;
+const failuresOf = async (given: unknown) => {
+  const { steps } = await verifyProof(JSON.stringify(given), roster);
+  return steps.filter(({ result }) => result === "failed").map(({ step }) => step);
+};
+
+test("what a node proves holds, and is told from a receipt", async () => {
+  expect(await failuresOf(present)).toEqual([]);
+  expect(await failuresOf(absent)).toEqual([]);
+  expect(isProof(JSON.stringify(present))).toBe(true);
+  expect(isProof(JSON.stringify(await receiptOf(7)))).toBe(false);
+});
+
+const signatures = ["signature 0", "signature 1", "signature 5", "quorum"];
+const value = (text: string) => ({ base64: Buffer.from(text).toString("base64"), text });
+
+test.each<readonly [what: string, tampered: unknown, steps: readonly string[]]>([
+  ["another key", { ...present, key: value("none") }, ["state"]],
+  ["another value", { ...present, held: { ...held, value: value("6") } }, ["state"]],
+  ["text that its bytes are not", { ...present, key: { ...present.key, text: "a" } }, ["format"]],
+  ["a salt that is shorter", { ...present, held: { ...held, salt: "0x12" } }, ["format"]],
+  ["a key that is there as absent", { ...present, held: null }, ["state"]],
+  ["an absent key as there", { ...absent, held }, ["state"]],
+  ["a shorter path", { ...present, path: present.path.slice(1) }, ["state"]],
+  ["a longer path", { ...present, path: [otherHash, ...present.path] }, ["state"]],
+  ["another revision", { ...present, revision: present.revision + 1 }, ["state"]],
+  [
+    "another state",
+    { ...present, checkpoint: { ...present.checkpoint, stateHash: otherHash } },
+    ["state", ...signatures],
+  ],
+  ["fewer than a quorum", await proofOf(counterKey, [0, 1]), ["quorum"]],
+  ["a repeated signer", twice(present), ["format"]],
+])("with %s it fails at its step", async (_what, tampered, steps) => {
+  expect(await failuresOf(tampered)).toEqual(steps);
+});
+
+function twice({ signatures: [first, ...others], ...proof }: Proof): unknown {
+  return { ...proof, signatures: [first, first, ...others] };
+}

@@ -1,0 +1,161 @@
+import { readFile } from "node:fs/promises";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { parse } from "yaml";
+import { variableNames } from "../../../../node/src/config/config.ts";
+import { leftToHost } from "../../../../node/src/config/leftToHost.ts";
+import {
+  appComposeOf,
+  problemsIn,
+  templateOf,
+} from "../../../../scripts/operations/release/appCompose.ts";
+import { openEndsOf } from "../../../../scripts/operations/release/composeHash.ts";
+
+const root = join(import.meta.dirname, "../../../..");
+const image = `ghcr.io/x/y@sha256:${"ab".repeat(32)}`;
+const composeFile = await readFile(join(root, "compose/dstack.yaml"), "utf8");
+const bytes = (text: string) => new TextEncoder().encode(text);
+const template = templateOf(composeFile, image);
+const cluster = {
+  RPC_URLS: "https://eth.example/v2/{key},https://other.example/",
+  CONTRACT_ADDRESS: `0x${"5f".repeat(20)}`,
+};
+
+type AppCompose = {
+  readonly docker_compose_file: string;
+  readonly allowed_envs: readonly string[];
+};
+const read = (file: string) => JSON.parse(file) as AppCompose;
+
+test("the node's own compose file goes in whole, its image by digest", () => {
+  const [before, after] = composeFile.split(/\$\{NODE_IMAGE[^}]*\}/);
+  expect(read(template).docker_compose_file).toBe(`${before}${image}${after}`);
+  expect(openEndsOf(bytes(template))).toEqual([]);
+});
+
+test("the guest may take just what is left to the host, as the documentation lists it", async () => {
+  const guide = await readFile(join(root, "docs/dstack.md"), "utf8");
+  const [, listed = ""] = guide.split("the `allowed_envs` of dstack:\n");
+  const [table = ""] = listed.split("\nKeep ");
+  expect([...table.matchAll(/^\| `(\w+)`/gm)].map(([, name]) => name)).toEqual(leftToHost);
+  expect(read(template).allowed_envs).toEqual(leftToHost);
+});
+
+test("a template's bytes are a function of the two, so that another generates the same", () => {
+  const file = templateOf(`a: \${A:-1}\nimage: \${NODE_IMAGE:?x}\nb: \${B} \${A}\n`, image);
+  expect(file).toBe(`{
+  "manifest_version": 2,
+  "name": "dstack-cluster",
+  "runner": "docker-compose",
+  "docker_compose_file": "a: \${A:-1}\\nimage: ${image}\\nb: \${B} \${A}\\n",
+  "kms_enabled": true,
+  "gateway_enabled": true,
+  "local_key_provider_enabled": false,
+  "key_provider_id": "",
+  "public_logs": true,
+  "public_sysinfo": false,
+  "public_tcbinfo": true,
+  "allowed_envs": [
+    "A",
+    "B"
+  ],
+  "no_instance_id": false,
+  "secure_time": true
+}
+`);
+});
+
+test.each<readonly [string, number]>([
+  ["image: x", 0],
+  [`image: \${NODE_IMAGES}`, 0],
+  [`image: \${NODE_IMAGE}\nb: \${NODE_IMAGE:?}`, 2],
+])("a compose file that does not name the image once is refused", (text, count) => {
+  const complaint = `the compose file names \${NODE_IMAGE} ${count} times; expected once`;
+  expect(() => templateOf(text, image)).toThrow(complaint);
+});
+
+test("a cluster's file is its release's, but for the values in the text", () => {
+  const values = { ...cluster, PCCS_URL: `https://pccs.example/"$A\${B}'` };
+  const file = appComposeOf(bytes(template), values);
+  const environmentOf = (text: string) =>
+    parse(read(text).docker_compose_file).services.node.environment as Record<string, string>;
+  // Compose reads `$$` as a plain dollar sign.
+  const PCCS_URL = values.PCCS_URL.replaceAll("$", "$$$$");
+  expect(environmentOf(file)).toEqual({ ...environmentOf(template), ...values, PCCS_URL });
+  expect({ ...read(file), docker_compose_file: "" }).toEqual({
+    ...read(template),
+    docker_compose_file: "",
+  });
+  expect(openEndsOf(bytes(file))).toEqual([]);
+});
+
+test("the engine's socket is mounted for nodes that run deployments, and for no others", () => {
+  const volumesOf = (values: Readonly<Record<string, string>>): readonly string[] => {
+    const { docker_compose_file: text } = read(appComposeOf(bytes(template), values));
+    return parse(text).services.node.volumes;
+  };
+  const socket = "/var/run/docker.sock";
+  expect(volumesOf({ ...cluster, DOCKER_SOCKET: "" })).toEqual(volumesOf(cluster));
+  expect(volumesOf(cluster).join()).not.toContain(socket);
+  expect(volumesOf({ ...cluster, DOCKER_SOCKET: socket })).toContain(`${socket}:${socket}`);
+});
+
+test("the ports in front of deployments are published", () => {
+  const file = appComposeOf(bytes(template), { ...cluster, FRONT_PORTS: "9000-9009" });
+  const { ports } = parse(read(file).docker_compose_file).services.node;
+  expect(ports).toEqual(["8080:8080", "8181:8181", "9000-9009:9000-9009"]);
+});
+
+test("neither the order of the values nor a default that is given changes the file", () => {
+  const { RPC_URLS, CONTRACT_ADDRESS } = cluster;
+  const others = { COLD_START: "all", CONTRACT_ADDRESS, RPC_QUORUM: "", RPC_URLS };
+  expect(appComposeOf(bytes(template), others)).toBe(appComposeOf(bytes(template), cluster));
+});
+
+test("a value is refused where a node would refuse it, and where it is not the cluster's", () => {
+  expect(problemsIn(cluster)).toEqual([]);
+  expect(problemsIn({ RPC_URLS: "http://chain", DURABILITY: "often", COLDSTART: "all" })).toEqual([
+    "CONTRACT_ADDRESS: not set; expected an address, 0x and 40 hex digits",
+    'DURABILITY: expected fsync or none, got "often"',
+    "RPC_URLS: entry 1 is plain http to another machine; expected https, or RPC_PLAINTEXT=allowed",
+    "COLDSTART: unknown variable; did you mean COLD_START?",
+  ]);
+  expect(problemsIn({ ...cluster, ENDPOINT: "https://a", DATA_DIR: "/x" })).toEqual([
+    "ENDPOINT: each member's own; expected it in the environment of its machine",
+    "DATA_DIR: fixed by the rest of the compose file",
+  ]);
+});
+
+test("every variable has a place in the release's file, or one that says why not", () => {
+  const places = variableNames.filter((name) => {
+    const said = problemsIn({ ...cluster, [name]: "" }).some((one) => /own;|fixed by/.test(one));
+    return !said;
+  });
+  for (const name of places) appComposeOf(bytes(template), { [name]: "x" });
+  expect(() => appComposeOf(bytes(template), { OTHER: "x" })).toThrow(
+    "the release's compose file has no OTHER",
+  );
+});
+
+test("quotas and the container's memory limit go into the measured text", () => {
+  const nodeOf = (values: Record<string, string>) => {
+    expect(problemsIn({ ...cluster, ...values })).toEqual([]);
+    const file = read(appComposeOf(bytes(template), { ...cluster, ...values }));
+    expect(file.allowed_envs).toEqual(leftToHost);
+    return parse(file.docker_compose_file).services.node;
+  };
+  const quotas = { STORE_MEMORY_QUOTA: "300MiB", STORE_DISK_QUOTA: "4GB" };
+  expect(nodeOf({ ...quotas, NODE_MEMORY_LIMIT: "1.5g" })).toMatchObject({
+    mem_limit: 1_536 * 2 ** 20,
+    environment: quotas,
+  });
+  expect(nodeOf({ NODE_MEMORY_LIMIT: "" })).not.toHaveProperty("mem_limit");
+});
+
+test.each([
+  [{ NODE_MEMORY_LIMIT: "2048" }, "NODE_MEMORY_LIMIT: expected a size of at least 1024MiB"],
+  [{ NODE_MEMORY_LIMIT: "much" }, "NODE_MEMORY_LIMIT: expected a size"],
+  [{ NODE_MEMORY_LIMIT: "2g", STORE_MEMORY_QUOTA: "1g" }, "expected at most 448MiB, got 1024MiB"],
+])("memory settings with which no node would run are refused: %j", (values, problem) => {
+  expect(problemsIn({ ...cluster, ...values })).toEqual([expect.stringContaining(problem)]);
+});

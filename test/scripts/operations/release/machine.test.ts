@@ -1,0 +1,164 @@
+/** Further services go into the measured compose file, and nothing that a host could choose goes with them. */
+import { readFile, rm, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { beforeAll, expect, test } from "vitest";
+import { parse } from "yaml";
+import { leftToHost } from "../../../../node/src/config/leftToHost.ts";
+import { parseDeployOptions } from "../../../../scripts/commands/deploy/cli.ts";
+import { main as appCompose } from "../../../../scripts/commands/release/appComposeMain.ts";
+import { chooseDeployment } from "../../../../scripts/operations/deploy/chooseDeployment.ts";
+import {
+  type Deployment,
+  readDeployment,
+  writeDeployment,
+} from "../../../../scripts/operations/deploy/deployment.ts";
+import { appComposeFor } from "../../../../scripts/operations/deploy/files.ts";
+import { recordMadeUp } from "../../../../scripts/operations/deploy/rehearse.ts";
+import { openEndsOf } from "../../../../scripts/operations/release/composeHash.ts";
+import { readFurtherServices } from "../../../../scripts/operations/release/furtherServices.ts";
+import { appComposeOfRelease } from "../../../../scripts/operations/release/machine.ts";
+import { readReleases, writeReleases } from "../../../../scripts/operations/release/records.ts";
+import { sharedFolder } from "../../../support/folders.ts";
+import { digest } from "../../commands/release/samples.ts";
+
+const image = `x/database@${digest}`;
+const contract = `0x${"5f".repeat(20)}` as const;
+const values = { RPC_URLS: "https://a.example", CONTRACT_ADDRESS: contract };
+const member = await readFile("compose/postgres/member.yaml", "utf8");
+const postgres = member.replace("dstack-cluster:local-postgres", image);
+const folder = sharedFolder();
+let record: string;
+
+beforeAll(async () => {
+  record = await recordMadeUp(folder, "1.0.0");
+});
+
+async function fileOf(text: string): Promise<string> {
+  const file = join(folder, "further.yaml");
+  await writeFile(file, text);
+  return file;
+}
+
+async function measured(text: string, others = {}, from = record): Promise<string> {
+  const further = readFurtherServices(await fileOf(text));
+  return appComposeOfRelease({ record: from, release: "1.0.0" }, { ...values, ...others }, further);
+}
+
+const composeIn = (text: string) => parse(JSON.parse(text).docker_compose_file);
+const serviceWith = (fields: string) => `services: { a: { image: "${image}", ${fields} } }`;
+
+test("PostgreSQL's services share the node's network, and leave the host no more to choose", async () => {
+  const text = await measured(postgres);
+  expect(openEndsOf(Buffer.from(text))).toEqual([]);
+  expect(JSON.parse(text).allowed_envs).toEqual(leftToHost);
+  const { services, volumes } = composeIn(text);
+  const { machine, ...others } = services;
+  expect(Object.keys(others)).toEqual(["node", "connect", "database", "primary"]);
+  for (const service of Object.values(others)) {
+    expect(service).toMatchObject({ network_mode: "service:machine" });
+    expect(service).not.toHaveProperty("ports");
+  }
+  expect(machine.ports).toEqual(["8080:8080", "8181:8181"]);
+  expect(machine.command[2]).toContain("127.77.0.$$slot database$$slot.cluster");
+  expect(Object.keys(volumes)).toEqual(["data", "keys", "member", "database", "secrets"]);
+  expect(others.connect.image).toBe((await readReleases(record))[0]?.connect?.image);
+
+  const alone = await appComposeOfRelease({ record, release: "1.0.0" }, values, undefined);
+  expect(others.node.environment).toEqual({
+    ...composeIn(alone).services.node.environment,
+    SHARED_PORTS: "database:5432,database:8008",
+    SHARED_PORTS_FILE: "/run/member/member.env",
+  });
+});
+
+test("the local file has the machine and the shared ports that CVMs get", async () => {
+  const { machine, node } = composeIn(await measured(postgres)).services;
+  const local = parse(await readFile("compose/postgres.yaml", "utf8"), { logLevel: "silent" });
+  const { image: _, ports: __, ...same } = machine;
+  expect(local["x-machine"]).toMatchObject(same);
+  const { ROOT_PASSWORD: ___, ...environment } = local["x-node-environment"];
+  expect(node.environment).toMatchObject(environment);
+});
+
+test("a service's ports are published by the machine, and values stay what Compose reads", async () => {
+  const fields = `ports: ["443:8443"], command: "echo $$HOME", configs: [{ source: c, mode: 0440 }]`;
+  const text = `name: mine\n${serviceWith(fields)}\nconfigs: { c: { content: no } }`;
+  const { services, configs } = composeIn(await measured(text));
+  expect(services.machine.ports).toEqual(["8080:8080", "8181:8181", "443:8443"]);
+  expect(services.a).toMatchObject({ command: "echo $$HOME", configs: [{ mode: 0o440 }] });
+  expect(configs).toEqual({ c: { content: "no" } });
+});
+
+test("deploy keeps the services until --no-with, and app-compose makes the same bytes", async () => {
+  const dir = join(folder, "deployment");
+  async function deploy(...args: readonly string[]) {
+    const options = parseDeployOptions(["--rpc", "http://127.0.0.1:8545", ...args]);
+    const decided: Deployment = chooseDeployment(await readDeployment(dir), options, 1);
+    await writeDeployment(dir, decided);
+    return (await appComposeFor(record, { ...decided, contract })).text;
+  }
+  const urls = `RPC_URLS=${values.RPC_URLS}`;
+  const alone = await deploy("--kms", contract, "--release", "1.0.0", "--no-gateway", urls);
+  const file = await fileOf(postgres);
+  const first = await deploy("--with", file);
+  const output = join(folder, "app-compose.json");
+  const places = ["--record", record, "--output", output, "--with", file];
+  await appCompose([...places, "--release", "1.0.0", urls, `CONTRACT_ADDRESS=${contract}`]);
+  expect(await readFile(output, "utf8")).toBe(first);
+
+  await rm(file);
+  expect(await deploy()).toBe(first);
+  expect(await deploy("--no-with")).toBe(alone);
+  expect(await deploy()).toBe(alone);
+});
+
+test.each<readonly [text: string, problem: string]>([
+  ["", "expected a compose file, with services"],
+  ["services: [", "at line 1"],
+  ["services: {}", "services: expected at least one"],
+  [member, "services.database.image: dstack-cluster:local-postgres may change"],
+  ["services: { a: { build: . } }", "services.a.image: expected name@sha256:…"],
+  [`services: { a: { image: "$R/a@${digest}" } }`, "may change"],
+  [`services: { node: { image: "${image}" } }`, "services.node: the node has it"],
+  [`${serviceWith("")}\nvolumes: { keys: }`, "volumes.keys: the node has it"],
+  [`${serviceWith("")}\ninclude: [other.yaml]`, '"include"'],
+  [`${serviceWith("")}\nconfigs: { c: { file: c.txt } }`, "configs.c.content: expected the text"],
+  [`${serviceWith("")}\nconfigs: { c: { content: $A } }`, "configs.c.content: the host would"],
+  [serviceWith("environment: { A: $LOG_LEVEL }"), "a.environment.A: the host would fill in"],
+  [serviceWith("environment: { A: }"), "a.environment.A: the host would choose it"],
+  [serviceWith("environment: [A]"), "a.environment.A: the host would choose it"],
+  [serviceWith("environment: { A: 12345678901234567890 }"), "would be rounded"],
+  [serviceWith("env_file: .env"), "a.env_file: the compose hash would not cover it"],
+  [serviceWith("networks: [back]"), "a.networks: all services share"],
+  [serviceWith("volumes: ['./a:/a']"), "a.volumes: ./a is not in a CVM"],
+  [serviceWith("volumes: [{ type: volume, source: keys, target: /a }]"), "keys is unknown"],
+  [serviceWith("volumes: !override []"), "!override"],
+  [serviceWith("depends_on: [b]"), "there is no service b"],
+  [serviceWith("ports: ['80:8080']"), "a.ports: 8080 is the node's"],
+  [serviceWith("ports: ['0.0.0.0:8100-8199:9100-9199/tcp']"), "a.ports: 8181 is the node's"],
+  [serviceWith("ports: [{ published: 8080, target: 80 }]"), "a.ports: 8080 is the node's"],
+  [serviceWith("x-shared-ports: [0]"), "a.x-shared-ports.0"],
+  [serviceWith("x-shared-ports: [8080]"), "the node listens there"],
+  [serviceWith("x-shared-ports: [1]").replace("a:", "A_:"), "with x-shared-ports, SHARED_PORTS"],
+])("file %# is refused", async (text, problem) => {
+  await expect(measured(text)).rejects.toThrow(problem);
+});
+
+test("beside deployments only the node gets the engine, and no service may pass for the node", async () => {
+  const engine = { DOCKER_SOCKET: "/var/run/docker.sock" };
+  const { node, ...others } = composeIn(await measured(postgres, engine)).services;
+  expect(node.volumes).toContain("/var/run/docker.sock:/var/run/docker.sock");
+  expect(JSON.stringify(others)).not.toContain("docker.sock");
+  const twin = serviceWith("environment: [DOCKER_SOCKET=/a]");
+  await expect(measured(twin, engine)).rejects.toThrow("finds its own container by this variable");
+});
+
+test("they are refused with a release that lacks connect", async () => {
+  const earlier = join(folder, "earlier.json");
+  const releases = await readReleases(record);
+  await writeReleases(
+    earlier,
+    releases.map(({ connect: _, ...release }) => release),
+  );
+  await expect(measured(postgres, {}, earlier)).rejects.toThrow("has no image of connect");
+});

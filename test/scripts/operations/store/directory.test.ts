@@ -1,0 +1,274 @@
+/** Reads data directories that releases wrote, as they are left when a cluster is gone. */
+import { cp, mkdtemp, readdir, readFile, rm, truncate, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { beforeAll, expect, test } from "vitest";
+import { raiseRequest, withManifests } from "../../../../node/src/stateMachine/clusterVersion.ts";
+import { lockDirectory } from "../../../../node/src/storage/lock.ts";
+import { main } from "../../../../scripts/commands/store/main.ts";
+import { readSaved, writeSaved } from "../../../../scripts/operations/store/file.ts";
+import { stepsOf } from "../../../../scripts/operations/store/formerCounter.ts";
+import { host, start } from "../../../node/http/wire.ts";
+import { flipBit, openNoting } from "../../../node/storage/sample.ts";
+import { encodePut, openDiskMember } from "../../../support/diskMember.ts";
+import { sharedFolder } from "../../../support/folders.ts";
+import { loneStore } from "../../../support/loneStore.ts";
+
+const directory = sharedFolder();
+const released = join(import.meta.dirname, "../../../node/released");
+beforeAll(async () => {
+  for (const commit of ["d805584", "67f95bd6", "2ec4a629", "3037c38c"]) {
+    await cp(join(released, commit), join(directory, commit, "node1"), { recursive: true });
+  }
+});
+
+const base64 = (text: string) => Buffer.from(text).toString("base64");
+
+async function startCluster() {
+  const { server } = await start({ store: loneStore() });
+  const url = `http://${host}:${server.port}`;
+  return {
+    store: (...args: readonly string[]) => main([...args, "--url", url]),
+    async raise(by: number, key: string) {
+      const headers = { "idempotency-key": key, "content-type": "application/json" };
+      const body = JSON.stringify({ by });
+      const response = await fetch(`${url}/increment`, { method: "POST", headers, body });
+      return (await response.json()) as object;
+    },
+  };
+}
+
+test("one member's disk is enough to save the keys, and to restore them elsewhere", async () => {
+  const file = join(directory, "keys.jsonl");
+  const from = join(directory, "2ec4a629");
+  const saved = await main(["save", file, "--from", from]);
+  expect(saved).toMatchObject({
+    document: { keys: 2, revision: "123", serviceKeysLeftOut: { "dstack-cluster/counter": 1 } },
+  });
+  const lines = (await readFile(file, "utf8")).trim().split("\n");
+  expect(lines.slice(1, 3).map((line) => JSON.parse(line))).toEqual([
+    { key: base64("greeting"), value: base64("hello3") },
+    { key: base64("leased"), value: base64("mine"), lease: "77" },
+  ]);
+  const { store } = await startCluster();
+  expect(await store("restore", from)).toMatchObject({ document: { put: 1, leftOut: 1 } });
+  expect(await store("restore", file)).toMatchObject({ document: { put: 0, there: 1 } });
+});
+
+test("of several disks the one whose log reaches furthest counts", async () => {
+  const folder = join(directory, "both");
+  await cp(join(released, "3037c38c"), join(folder, "node1"), { recursive: true });
+  await cp(join(released, "2ec4a629"), join(folder, "node2"), { recursive: true });
+  const saved = await main(["save", join(directory, "both.jsonl"), "--from", folder]);
+  expect(saved).toMatchObject({ document: { revision: "123" } });
+});
+
+test("a directory that a node uses, or that has no log, is refused", async () => {
+  const used = join(directory, "67f95bd6", "node1");
+  const lock = lockDirectory(used);
+  const file = join(directory, "none.jsonl");
+  await expect(main(["save", file, "--from", used])).rejects.toThrow("is in use by");
+  lock.release();
+  const empty = await mkdtemp(join(directory, "empty-"));
+  await expect(main(["save", file, "--from", empty])).rejects.toThrow("has no log: expected");
+  await expect(main(["save", file, "--from", file])).rejects.toThrow("expected a directory");
+});
+
+test("the first release's counter comes into a new cluster with the answers it gave", async () => {
+  const from = join(directory, "d805584");
+  await expect(main(["save", join(directory, "no.jsonl"), "--from", from])).rejects.toThrow(
+    `store restore ${from}`,
+  );
+  const { store, raise } = await startCluster();
+  const document = { counter: 241, idempotencyKeys: 10 };
+  expect(await store("restore", from)).toMatchObject({ document });
+  expect(await raise(5, "order-5")).toMatchObject({ value: 15 });
+  expect(await raise(7, "after")).toMatchObject({ value: 129 });
+  expect(await raise(4, "last")).toMatchObject({ value: 241 });
+  // Nothing is left to do.
+  expect(await store("restore", from)).toMatchObject({ document });
+  expect(await raise(1, "new")).toMatchObject({ value: 242 });
+  await expect(store("restore", from)).rejects.toThrow("raised to 242 already: expected a new");
+});
+
+test("a restore that broke off goes on from there, and counts nothing twice", async () => {
+  const { store, raise } = await startCluster();
+  expect(await raise(1, "order-1")).toMatchObject({ value: 1 });
+  expect(await raise(2, "order-2")).toMatchObject({ value: 3 });
+  await store("restore", join(directory, "d805584"));
+  expect(await raise(2, "order-2")).toMatchObject({ value: 3 });
+  expect(await raise(1, "after all")).toMatchObject({ value: 242 });
+});
+
+test("increments without a key are taken together, as far as one call can raise the counter", () => {
+  const keys = [{ key: "a", by: 3, value: 2 ** 31 + 9, index: 7 }];
+  expect(stepsOf({ count: 2 ** 31 + 10, keys })).toEqual([
+    { by: 2 ** 31 - 1, key: null, value: 2 ** 31 - 1 },
+    { by: 7, key: null, value: 2 ** 31 + 6 },
+    { by: 3, key: "a", value: 2 ** 31 + 9 },
+    { by: 1, key: null, value: 2 ** 31 + 10 },
+  ]);
+});
+
+async function copyOf(commit: string): Promise<string> {
+  const node = join(await mkdtemp(join(directory, "copy-")), "node1");
+  await cp(join(released, commit), node, { recursive: true });
+  return node;
+}
+
+/** In a segment, this hits entries after the snapshot, but not the last write. */
+async function overwrite(path: string): Promise<void> {
+  const bytes = await readFile(path);
+  const at = bytes.findLastIndex((byte) => byte !== 0) - 1_000;
+  await writeFile(path, bytes.fill(0xff, at, at + 20));
+}
+
+test.each([
+  ["2ec4a629", "00000002.segment", overwrite, /at byte \d+ of .*02.segment/],
+  ["2ec4a629", "snapshot", overwrite, /snapshot is damaged/],
+  ["d805584", "00000002.segment", overwrite, /at byte \d+ of .*02.segment/],
+])("a directory of %s with a damaged %s is refused", async (commit, file, harm, message) => {
+  const node = await copyOf(commit);
+  await harm(join(node, file));
+  await expect(main(["restore", node])).rejects.toThrow(message);
+  await expect(main(["save", `${node}.jsonl`, "--from", node])).rejects.toThrow(
+    /after revision \d+ are lost; .* --accept-loss/,
+  );
+});
+
+test("a missing segment is a loss that has to be accepted, unless another member is intact", async () => {
+  const node = await copyOf("2ec4a629");
+  await Promise.all(["snapshot", "00000001.segment"].map((file) => rm(join(node, file))));
+  const save = (name: string, ...more: readonly string[]) =>
+    main(["save", `${node}.${name}`, "--from", join(node, ".."), ...more]);
+  await expect(save("refused")).rejects.toThrow("segment 1 is missing");
+  expect(await save("accepted", "--accept-loss")).toMatchObject({ document: { keys: 0 } });
+  await cp(join(released, "2ec4a629"), join(node, "../node2"), { recursive: true });
+  expect(await save("intact")).toMatchObject({ document: { revision: "123" } });
+});
+
+test.each(["00000002.segment", "snapshot"])(
+  "a damaged %s is still refused after a node has started and moved it aside",
+  async (file) => {
+    const node = await copyOf("2ec4a629");
+    await overwrite(join(node, file));
+    await (await openNoting(node)).journal.close();
+    await expect(main(["save", `${node}.jsonl`, "--from", node])).rejects.toThrow(
+      /has lost data.* --accept-loss/,
+    );
+  },
+);
+
+test("one intact directory beside two damaged ones is refused, since it may have lagged", async () => {
+  const node = await copyOf("2ec4a629");
+  for (const name of ["node2", "node3"]) {
+    await cp(node, join(node, "..", name), { recursive: true });
+    await overwrite(join(node, "..", name, "snapshot"));
+  }
+  const args = ["save", `${node}.jsonl`, "--from", join(node, "..")];
+  await expect(main(args)).rejects.toThrow(/most directories are damaged.* --accept-loss/);
+  expect(await main([...args, "--accept-loss"])).toMatchObject({ document: { revision: "123" } });
+});
+
+test("a write that a crash cut short is no damage", async () => {
+  const node = await copyOf("2ec4a629");
+  const segment = join(node, "00000002.segment");
+  await truncate(segment, (await readFile(segment)).length - 5);
+  expect(await main(["save", `${node}.jsonl`, "--from", node])).toMatchObject({ exitCode: 0 });
+});
+
+async function readValues(file: string): Promise<Record<string, string>> {
+  const text = (encoded: string) => Buffer.from(encoded, "base64").toString();
+  const { keys, close } = await readSaved(file);
+  const values: Record<string, string> = {};
+  for await (const { key, value } of keys) values[text(key)] = text(value);
+  await close();
+  return values;
+}
+
+async function findFile(node: string, extension: string): Promise<string> {
+  return join(node, (await readdir(node)).find((name) => name.endsWith(extension)) ?? "");
+}
+
+/** Overwrites a byte of the value that begins with this text. */
+async function damageValue(node: string, text: string): Promise<void> {
+  const file = await findFile(node, ".values");
+  flipBit(file, (await readFile(file)).indexOf(text));
+}
+
+async function readFiles(node: string): Promise<readonly (readonly [string, string])[]> {
+  const names = (await readdir(node)).filter((name) => !name.startsWith("lock"));
+  return Promise.all(names.map(async (name) => [name, await readFile(join(node, name), "hex")]));
+}
+
+const inState3 = {
+  greeting: "hello3",
+  large: "second ".repeat(50),
+  leased: "mine",
+  logged: "logged ".repeat(50),
+  other: "other ".repeat(50),
+};
+
+test("a directory whose snapshot is a manifest is saved and restored, and stays unchanged", async () => {
+  const node = await copyOf("state-3");
+  const before = await readFiles(node);
+  await main(["save", `${node}.jsonl`, "--from", node]);
+  expect(await readValues(`${node}.jsonl`)).toEqual(inState3);
+  const { store } = await startCluster();
+  expect(await store("restore", node, "--leased")).toMatchObject({ document: { put: 5 } });
+  await store("save", `${node}.again`);
+  expect(await readValues(`${node}.again`)).toEqual(inState3);
+  expect(await readFiles(node)).toEqual(before);
+});
+
+test("a damaged value is refused by its key before anything is put, or left out if that is accepted", async () => {
+  const node = await copyOf("state-3");
+  await damageValue(node, "other ");
+  const { store } = await startCluster();
+  const refusal = /1 key is damaged or missing: "other"; .* --accept-loss/;
+  await expect(store("restore", node)).rejects.toThrow(refusal);
+  await expect(main(["save", `${node}.jsonl`, "--from", node])).rejects.toThrow(refusal);
+  expect(await store("restore", node, "--prefix", "large")).toMatchObject({ document: { put: 1 } });
+  expect(await store("restore", node, "--accept-loss")).toMatchObject({
+    document: { put: 2, there: 1, damaged: ['"other"'] },
+  });
+});
+
+test("a damaged old version of a key is no loss", async () => {
+  const node = await copyOf("state-3");
+  await damageValue(node, "first ");
+  await main(["save", `${node}.jsonl`, "--from", node]);
+  expect(await readValues(`${node}.jsonl`)).toEqual(inState3);
+});
+
+test("a missing file of the index counts as a damaged snapshot", async () => {
+  const node = await copyOf("state-3");
+  await rm(await findFile(node, ".index"));
+  await expect(main(["restore", node])).rejects.toThrow(/snapshot is damaged.* --accept-loss/);
+});
+
+test.each(["files", "log"])("a lost value is taken from another member's %s", async (place) => {
+  const node = await copyOf("2ec4a629");
+  const other = join(node, "../node2");
+  await cp(node, other, { recursive: true });
+  const [leader, follower] = [await openDiskMember(node), await openDiskMember(other)];
+  const large = "large ".repeat(50);
+  await follower.append(await leader.propose(raiseRequest(withManifests)));
+  await follower.append(await leader.propose(encodePut("large", large)));
+  if (place === "files") await follower.takeSnapshot();
+  await leader.propose(encodePut("later", "only here"));
+  await leader.takeSnapshot();
+  await Promise.all([leader.close(), follower.close()]);
+  await rm(await findFile(node, ".values"));
+  await main(["save", `${node}.jsonl`, "--from", join(node, "..")]);
+  expect(await readValues(`${node}.jsonl`)).toMatchObject({ large, later: "only here" });
+});
+
+test.each([
+  [{ key: "Yg==", value: "aGVsbG8" }, "line 3: expected a key and a value in base64"],
+  [{ key: "YQ==", value: "" }, "line 3: its key is in line 2 too"],
+  [{ key: "", value: "" }, "line 3: expected a key that is not empty"],
+])("a file with the entry %j is refused as a whole", async (entry, message) => {
+  const file = join(await mkdtemp(join(directory, "file-")), "keys.jsonl");
+  await writeSaved(file, { revision: "1", keys: [{ key: "YQ==", value: "" }, entry] });
+  await expect(readSaved(file)).rejects.toThrow(message);
+});

@@ -1,0 +1,56 @@
+import { randomBytes } from "node:crypto";
+import { readdirSync } from "node:fs";
+import { join } from "node:path";
+import { Readable } from "node:stream";
+import { buffer } from "node:stream/consumers";
+import { expect, onTestFinished, test, vi } from "vitest";
+import type { Etcd } from "../../../../scripts/operations/store/etcd.ts";
+import { copyStream } from "../../../../scripts/operations/store/input.ts";
+import { restoreKeys } from "../../../../scripts/operations/store/restore.ts";
+import { temporaryFolder } from "../../../support/folders.ts";
+
+const chunks = Array.from({ length: 5 }, () => randomBytes(1_001));
+
+function useTemporaryFolder(folder: string): void {
+  vi.stubEnv("TMPDIR", folder);
+  onTestFinished(() => void vi.unstubAllEnvs());
+}
+
+test.each([0, 2_500, 10_000])(
+  "a pipe can be read twice with %i bytes of memory, and leaves no file",
+  async (memoryBytesMax) => {
+    const folder = temporaryFolder();
+    useTemporaryFolder(folder);
+    const input = await copyStream(Readable.from(chunks), memoryBytesMax);
+    expect(await buffer(input.read())).toEqual(Buffer.concat(chunks));
+    expect(await buffer(input.read())).toEqual(Buffer.concat(chunks));
+    expect(readdirSync(folder)).toEqual([]);
+    await input.close();
+  },
+);
+
+test("a pipe that does not fit into memory is refused if no temporary file can be written", async () => {
+  useTemporaryFolder(join(temporaryFolder(), "missing"));
+  await expect(copyStream(Readable.from(chunks), 2_500)).rejects.toThrow("set TMPDIR");
+});
+
+test("a restore reads no more than one transaction's keys ahead", async () => {
+  let [read, put, aheadMax] = [0, 0, 0];
+  const keys = {
+    length: 1_000,
+    *[Symbol.iterator]() {
+      for (read = 1; read <= 1_000; read += 1) yield { key: btoa(`${read}`), value: "" };
+    },
+  };
+  const etcd: Etcd = {
+    async ask(_, body) {
+      aheadMax = Math.max(aheadMax, read - put);
+      put += (body as { readonly compare?: readonly object[] }).compare?.length ?? 0;
+      return { succeeded: true };
+    },
+    increment: async () => undefined,
+    close: () => undefined,
+  };
+  expect(await restoreKeys(etcd, keys, "overwrite")).toMatchObject({ put: 1_000 });
+  expect(aheadMax).toBe(129);
+});

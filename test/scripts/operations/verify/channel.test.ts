@@ -1,0 +1,99 @@
+/** Which key a server uses, checked over real connections. */
+import type { RequestListener } from "node:http";
+import { createServer as createPlain } from "node:http";
+import { createServer } from "node:https";
+import { expect, test } from "vitest";
+import { z } from "zod";
+import { noTlsKey } from "../../../../node/src/runtime/attestation.ts";
+import { createTlsIdentity, type TlsIdentity } from "../../../../node/src/transport/identity.ts";
+import { channelFinding, pinOf } from "../../../../scripts/operations/verify/channel.ts";
+import { lineTo } from "../../../../scripts/operations/verify/node.ts";
+import { patienceMs } from "../../../support/patience.ts";
+import { listenLocally } from "../../../support/servers.ts";
+
+const [enclave, between] = [await createTlsIdentity("127.0.0.1"), await createTlsIdentity("b")];
+const answer: RequestListener = (_, response) => void response.end("{}");
+
+/** Starts a server with that key; null: without TLS. */
+async function serve(identity: TlsIdentity | null, listener = answer): Promise<string> {
+  const key = identity?.privateKey.export({ type: "pkcs8", format: "pem" }) ?? "";
+  const server =
+    identity === null
+      ? createPlain(listener)
+      : createServer({ cert: identity.certificate, key }, listener);
+  const port = await listenLocally(server);
+  return `${identity === null ? "http" : "https"}://127.0.0.1:${port}`;
+}
+
+/** The findings about a member that names `tlsKey`, after an answer from each of these servers. */
+async function found(tlsKey: string, ...identities: readonly (TlsIdentity | null)[]) {
+  const peers = await Promise.all(
+    identities.map(async (identity) => {
+      const line = lineTo(await serve(identity), patienceMs);
+      expect(await line.ask(z.object({}), "/status")).toEqual({ kind: "answer", value: {} });
+      return line.peers();
+    }),
+  );
+  return channelFinding(tlsKey, peers.flat());
+}
+
+test("answers over connections with the key in the quote come from the enclave", async () => {
+  const pin = pinOf(enclave.tlsKey);
+  expect(pin).toBe(`sha256//${Buffer.from(enclave.tlsKey, "hex").toString("base64")}`);
+  expect(await found(enclave.tlsKey, enclave, enclave)).toMatchObject({
+    result: "ok",
+    actual: pin,
+  });
+});
+
+test.each([
+  ["another key", between, pinOf(between.tlsKey)],
+  ["no TLS", null, "plain HTTP"],
+])("a single answer with %s is one too many", async (_, other, actual) => {
+  expect(await found(enclave.tlsKey, enclave, other)).toEqual({
+    group: "channel",
+    check: "TLS key",
+    result: "failed",
+    expected: pinOf(enclave.tlsKey),
+    actual: `${actual}: somebody ends TLS in between`,
+  });
+});
+
+test("where the quote names no key, it says who could change answers, and fails nobody", async () => {
+  const plain = await found(noTlsKey, null);
+  expect(plain).toMatchObject({ result: "skipped" });
+  expect(plain.actual).toMatch(
+    /^not the enclave's own: over plain HTTP, whoever is in between can/,
+  );
+  const ordinary = await found(noTlsKey, between);
+  expect(ordinary).toMatchObject({ result: "skipped" });
+  expect(ordinary.actual).toMatch(
+    /: whoever holds the certificate of DNS:b, for which no authority vouches, can change answers$/,
+  );
+});
+
+test("a redirection is not followed, and an answer without an end is given up", async () => {
+  const elsewhere = await serve(between);
+  const redirecting = await serve(enclave, (_, response) =>
+    response.writeHead(302, { location: elsewhere }).end(),
+  );
+  const line = lineTo(redirecting, patienceMs);
+  const asked = await line.ask(z.object({}), "/status");
+  expect(asked).toEqual({ kind: "none", reason: "/status: status 302" });
+  expect(line.peers().map((peer) => peer?.key)).toEqual([enclave.tlsKey]);
+
+  const silent = await serve(enclave, (_, response) => void response.write("{"));
+  const late = await lineTo(silent, 200).ask(z.object({}), "/status");
+  expect(late).toEqual({ kind: "none", reason: "/status: no answer in 200 ms" });
+  const endless = await serve(enclave, (_, response) => {
+    const more = () => {
+      while (response.write("x".repeat(65_536)));
+    };
+    response.on("drain", more);
+    more();
+  });
+  expect(await lineTo(endless, patienceMs).ask(z.object({}), "/status")).toEqual({
+    kind: "none",
+    reason: "/status: more than 8388608 bytes",
+  });
+});

@@ -1,0 +1,61 @@
+/** Members serve collateral for one another. It is genuine, but each may choose an old version. */
+import { expect, test } from "vitest";
+import type { Collateral } from "../../../../node/src/tee/collateral/collateral.ts";
+import { fetchCollateral } from "../../../../node/src/tee/collateral/pccs.ts";
+import { readRoot } from "../../../../node/src/tee/quote/chainOfTrust.ts";
+import { type Model, readPck } from "../../../../node/src/tee/quote/pck.ts";
+import { parseQuote } from "../../../../node/src/tee/quote/quote.ts";
+import { collateralSource } from "../../../../scripts/operations/verify/collateral.ts";
+import type { CollateralFault } from "../../../../simulator/src/faults.ts";
+import { hierarchy, model, quoteOf, startPccs } from "../../../node/tee/development.ts";
+import { faultOf } from "../../../support/faults.ts";
+
+const weekMs = 7 * 86_400_000;
+const pki = await hierarchy();
+
+async function issued(agoMs: number, faults: readonly CollateralFault[], of: Model = model) {
+  const { state, url } = await startPccs(pki);
+  Object.assign(state, { faults, now: new Date(Date.now() - agoMs) });
+  return await fetchCollateral(of, { url, timeoutMs: 60_000 });
+}
+
+/** In the week between the two, the platform was found to lack updates. */
+const oldAndNewest = () => Promise.all([issued(weekMs, []), issued(0, ["out-of-date"])]);
+
+const pck = () => readPck(parseQuote(quoteOf(pki)));
+const source = (served: readonly Collateral[], pccs?: string) =>
+  collateralSource({
+    pccs,
+    timeoutMs: 60_000,
+    root: readRoot(pki.root.der),
+    rootIsIntels: false,
+  })(served)(pck());
+
+test("a member does not choose the collateral from before it was found wanting", async () => {
+  const [old, newest] = await oldAndNewest();
+  for (const served of [
+    [old, newest],
+    [newest, old],
+  ]) {
+    expect((await source(served)).tcbInfo).toBe(newest.tcbInfo);
+  }
+  expect((await source([old])).tcbInfo).toBe(old.tcbInfo);
+});
+
+test("what is doctored, or about platforms of another authority, has no part in it", async () => {
+  const [old, newest] = await oldAndNewest();
+  const doctored = { ...newest, tcbInfo: newest.tcbInfo.replace("OutOfDate", "UpToDate") };
+  expect(await source([old, doctored])).toEqual(old);
+  const other = await issued(0, [], { ...model, authority: "processor" });
+  expect((await source([old, other])).pckCrl).toBe(old.pckCrl);
+  expect(await faultOf(source([other, doctored]))).toEqual({
+    code: "quote.unverifiable",
+    reason: expect.stringContaining("expected --pccs URL"),
+  });
+});
+
+test("a service that the caller names is asked in place of the members", async () => {
+  const { state, url } = await startPccs(pki);
+  state.faults = ["tcb-revoked"];
+  expect((await source([await issued(0, [])], url)).tcbInfo).toContain("Revoked");
+});

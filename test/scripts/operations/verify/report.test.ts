@@ -1,0 +1,289 @@
+import { expect, test } from "vitest";
+import { mandate } from "../../../../node/src/consensus/state/ids.ts";
+import { readRoot } from "../../../../node/src/tee/quote/chainOfTrust.ts";
+import { intelRoot } from "../../../../node/src/tee/quote/intelRoot.ts";
+import type { MemberVerdict, Verdict } from "../../../../scripts/operations/verify/examine.ts";
+import { failed, ok, skipped } from "../../../../scripts/operations/verify/finding.ts";
+import {
+  documentOf,
+  isAccepted,
+  type Report,
+  refusalOf,
+  tableOf,
+} from "../../../../scripts/operations/verify/report.ts";
+import { addressIn } from "../../../support/signedCheckpoints.ts";
+import { onChain, records, slots } from "../../commands/verify/samples.ts";
+
+const sound = [
+  ok("chain of trust", "chain of trust", 'signed, up to "Intel SGX Root CA"'),
+  ok("measurements", "event log, RTMR3", "ab".repeat(48)),
+  ok("freshness", "nonce", "5a".repeat(32)),
+  skipped("same log root", "contract's anchor", "it showed no checkpoint there"),
+];
+const unsound = [
+  failed("chain of trust", "chain of trust", { expected: "a root", actual: "another" }),
+  ...sound.slice(1),
+];
+const own = "Intel SGX Root CA";
+
+const passing = records.map(
+  ({ slot, id, endpoint }): MemberVerdict => ({
+    slot,
+    wallet: id,
+    endpoint,
+    findings: sound,
+    answers: true,
+    passes: true,
+    pin: null,
+    ownRoot: own,
+  }),
+);
+const withFailures = (...failing: readonly number[]) =>
+  passing.map((member) =>
+    failing.includes(member.slot) ? { ...member, passes: false, findings: unsound } : member,
+  );
+
+function reportOf(change: Partial<Verdict> = {}, quorumIsEnough = false): Report {
+  const members = change.members ?? passing;
+  return {
+    verdict: {
+      cluster: onChain,
+      members,
+      given: null,
+      logs: { forks: [], common: null, laggards: [] },
+      passing: members.filter(({ passes }) => passes).length,
+      quorum: 2,
+      ...change,
+    },
+    place: {
+      endpoints: [{ name: "rpc 1 (10.0.0.9:8545)", call: () => Promise.reject(new Error()) }],
+      contract: onChain.contract,
+      pinned: true,
+      nodeUrl: null,
+      nodeNames: new Map(),
+    },
+    trust: {
+      root: readRoot(Buffer.from(intelRoot)),
+      rootIsIntels: true,
+      osMeasurements: [],
+    },
+    quorumIsEnough,
+    isVerbose: false,
+  };
+}
+
+test("a cluster whose members all pass is verified", () => {
+  const report = reportOf();
+  expect(isAccepted(report)).toBe(true);
+  const lines = tableOf(report).split("\n");
+  expect(lines).toContain(`token-2, leader: ${addressIn(1)} at http://10.0.0.2:8080: ok`);
+  expect(lines.at(-1)).toBe("Verified: all 3 members pass.");
+  expect(tableOf(report)).toMatch(/^root +"Intel SGX Root CA" \(SHA-256 44a0196b2b99f889b8e149e9/m);
+});
+
+test("who passes takes one line, of who fails the failures are shown", () => {
+  const lines = tableOf(reportOf({ members: withFailures(5) })).split("\n");
+  const from = lines.findIndex((line) => line.startsWith("token-"));
+  expect(lines.slice(from, -1)).toEqual([
+    expect.stringMatching(/^token-1: .* ok$/),
+    expect.stringMatching(/^token-2, leader: .* ok$/),
+    expect.stringMatching(/^token-6: .* FAIL$/),
+    "  chain of trust    FAIL  expected a root, got another",
+    "",
+  ]);
+});
+
+test("of a member that does not answer the reason is shown, and no check", () => {
+  const none = { expected: "an answer to GET /attestation", actual: "/attestation: refused" };
+  const findings = [failed("chain of trust", "attestation", none)];
+  const members = passing.map((member) =>
+    member.slot === 5 ? { ...member, answers: false, passes: false, findings } : member,
+  );
+  const lines = tableOf(reportOf({ members })).split("\n");
+  expect(lines.slice(-3)).toEqual([
+    "  does not answer: is it running? (/attestation: refused)",
+    "",
+    "NOT verified: 2 of 3 members pass; token-6 does not answer.",
+  ]);
+});
+
+test("members are called by the names of their tokens", () => {
+  const { place, ...report } = reportOf({ members: withFailures(5) });
+  const nodeNames = new Map([
+    [addressIn(1), "node3"],
+    [addressIn(5), "node1"],
+  ]);
+  const named = { ...report, place: { ...place, nodeNames } };
+  expect(tableOf(named)).toMatch(/^token-1: .*^node3, leader: .*^node1: /ms);
+  expect(tableOf(named)).toMatch(/; node1 fails at chain of trust\.$/);
+  expect(documentOf(named)).toMatchObject({
+    members: [{ node: null }, { node: "node3" }, { node: "node1" }],
+  });
+});
+
+test("a verbose table tells details where they tell something", () => {
+  const table = tableOf({ ...reportOf({ members: withFailures(5) }), isVerbose: true });
+  expect(table).toMatch(/^ {2}measurements {4}event log, RTMR3 +ok$/m);
+  expect(table).toMatch(/^ {2}freshness {7}nonce +ok +(5a){32}$/m);
+  expect(table).toMatch(
+    /^ {2}same log root {3}contract's anchor +skipped +it showed no checkpoint/m,
+  );
+  expect(table).toMatch(/^ {2}chain of trust +FAIL +expected a root, got another$/m);
+});
+
+test("one member that fails is one too many, unless a quorum is enough", () => {
+  const members = withFailures(5);
+  const failure = "2 of 3 members pass; token-6 fails at chain of trust.";
+  expect(isAccepted(reportOf({ members }))).toBe(false);
+  expect(tableOf(reportOf({ members }))).toMatch(new RegExp(`NOT verified: ${failure}$`));
+  expect(isAccepted(reportOf({ members }, true))).toBe(true);
+  expect(tableOf(reportOf({ members }, true))).toMatch(
+    new RegExp(`\\nVerified by a quorum of 2: ${failure}$`),
+  );
+  expect(isAccepted(reportOf({ members: withFailures(0, 5) }, true))).toBe(false);
+});
+
+test("two signed logs are the end of it, even where a quorum would be enough", () => {
+  const word = (root: string) => ({
+    wallet: addressIn(5),
+    checkpoint: { beginning: "be", index: 9, logRoot: root, stateHash: "55" },
+    signature: `0xsigned${root}`,
+  });
+  const forks = [{ beginning: "be", index: 9, words: [word("aa"), word("bb")] }];
+  const report = reportOf({ logs: { forks, common: null, laggards: [] } as never }, true);
+  expect(isAccepted(report)).toBe(false);
+  const table = tableOf(report);
+  expect(table).toContain(
+    "Two logs: different checkpoints were signed at index 9 of beginning be.",
+  );
+  for (const root of ["aa", "bb"]) {
+    expect(table).toContain(`${addressIn(5)} signed root ${root}, state 55: 0xsigned${root}`);
+  }
+  expect(table).toMatch(/NOT verified: 3 of 3 members pass; two logs were signed\.$/);
+});
+
+test("before mandate 1, or without members, there is nothing to verify", () => {
+  const cluster = { ...onChain, view: { ...onChain.view, mandate: mandate(0) } };
+  expect(isAccepted(reportOf({ cluster }))).toBe(false);
+  expect(tableOf(reportOf({ cluster }))).toMatch(/; the contract's mandate 1 has not begun\.$/);
+  expect(isAccepted(reportOf({ members: [] }))).toBe(false);
+});
+
+test("the node that was asked about must pass, whoever else does", () => {
+  const endpoint = "http://elsewhere:8080";
+  const reason = "it answers for a stranger";
+  const unknown = reportOf({ given: { endpoint, reason } }, true);
+  expect(isAccepted(unknown)).toBe(false);
+  expect(tableOf(unknown)).toContain(`given: ${endpoint}: FAIL, ${reason}`);
+  const [member] = passing;
+  if (member === undefined) expect.unreachable();
+  const known = reportOf({ given: { ...member, endpoint } });
+  expect(isAccepted(known)).toBe(true);
+  expect(tableOf(known)).toContain(
+    `given, not the endpoint that the contract lists, token-1: ${addressIn(0)} at ${endpoint}: ok`,
+  );
+  const failing = reportOf({ given: { ...member, endpoint, passes: false, findings: unsound } });
+  expect(isAccepted(failing)).toBe(false);
+  expect(tableOf(failing)).toMatch(
+    /NOT verified: 3 of 3 members pass; given: http:\/\/elsewhere:8080\.$/,
+  );
+});
+
+test("a TLS key is recommended only of a member that passes, in a cluster that is verified", () => {
+  const members = passing.map((member) => ({ ...member, pin: `sha256//${member.slot}` }));
+  const report = reportOf({ members });
+  expect(tableOf(report)).toContain("  curl -k --pinnedpubkey 'sha256//0' http://10.0.0.1:8080/st");
+  const unpinned = { ...report, place: { ...report.place, pinned: false } };
+  expect(tableOf(unpinned)).not.toContain("--pinnedpubkey");
+  const failing = members.map((member, at) => ({ ...member, passes: at > 0 }));
+  expect(tableOf(reportOf({ members: failing }))).not.toContain("--pinnedpubkey");
+  expect(tableOf(reportOf({ members: failing }, true))).toContain("'sha256//1'");
+});
+
+test("nothing is verified by the contract that only the node names", () => {
+  const nodeUrl = "http://10.0.0.1:8080";
+  for (const members of [passing, withFailures(5)]) {
+    const { place, ...report } = reportOf({ members }, true);
+    const unpinned = { ...report, place: { ...place, pinned: false, nodeUrl } };
+    expect(isAccepted(unpinned)).toBe(false);
+    expect(documentOf(unpinned)).toMatchObject({ verified: false });
+    expect(tableOf(unpinned)).toMatch(
+      /\nNOT verified: .* members pass.*, for the contract that http:\/\/10\.0\.0\.1:8080 names\. If you mean it: --contract 0x(5f){20}$/,
+    );
+  }
+});
+
+test("it says what was not pinned, whose root it is not, and who is behind", () => {
+  const { place, trust, ...report } = reportOf({
+    members: passing.map((member) => ({ ...member, ownRoot: "Simulated SGX Root CA" })),
+    logs: { forks: [], common: null, laggards: [addressIn(5)] },
+  });
+  const table = tableOf({
+    ...report,
+    place: { ...place, pinned: false, nodeUrl: "http://10.0.0.1:8080" },
+    trust,
+  });
+  expect(table).toMatch(
+    /^contract +0x(5f){20} on chain 31337, as http:\/\/10\.0\.0\.1:8080 names it: not/m,
+  );
+  expect(table).toMatch(
+    /^Quotes lead to the root "Simulated SGX Root CA"\. If you mean to .* --root dev/m,
+  );
+  expect(table).toContain("Behind the others' checkpoints: token-6.");
+  const owned = tableOf({ ...report, place, trust: { ...trust, rootIsIntels: false } });
+  expect(owned).toMatch(
+    /^root +"Intel SGX Root CA": not Intel's, only as trustworthy as its source/m,
+  );
+});
+
+test("a refusal without a table says how to trust another root, too", () => {
+  const members = withFailures(0, 1, 5);
+  expect(refusalOf(reportOf({ members }))).toMatch(/^NOT verified: 0 of 3 [^.]*\.$/);
+  const simulated = members.map((member) => ({ ...member, ownRoot: "Simulated SGX Root CA" }));
+  expect(refusalOf(reportOf({ members: simulated }))).toMatch(
+    /^NOT verified: 0 of 3 .* Quotes lead to the root "Simulated SGX Root CA"\. .* --root dev/,
+  );
+});
+
+test("one example shows how to pin the key of a member that passes", () => {
+  expect(tableOf(reportOf())).not.toContain("--pinnedpubkey");
+  const pinned = passing.map((member) => ({
+    ...member,
+    pin: member.slot === 0 ? null : `sha256//${member.slot}`,
+  }));
+  const table = tableOf(reportOf({ members: pinned }));
+  expect(table.match(/^ {2}curl .*/gm)).toEqual([
+    "  curl -k --pinnedpubkey 'sha256//1' http://10.0.0.2:8080/status",
+  ]);
+});
+
+test("the command that it shows is its own, whatever endpoint was registered", () => {
+  const endpoint = "https://10.0.0.1/$(reboot);reboot";
+  const members = passing.map((member) => ({ ...member, endpoint, pin: "sha256//0" }));
+  expect(tableOf(reportOf({ members })).match(/^ {2}curl .*/gm)).toEqual([
+    "  curl -k --pinnedpubkey 'sha256//0' https://10.0.0.1/status",
+  ]);
+});
+
+test("programs get all of it", () => {
+  const document = JSON.parse(JSON.stringify(documentOf(reportOf({ members: withFailures(1) }))));
+  expect(document).toMatchObject({
+    verified: false,
+    summary: "NOT verified: 2 of 3 members pass; token-2 fails at chain of trust.",
+    contract: { address: onChain.contract, chainId: 31_337, pinned: true, block: { number: 9 } },
+    root: { subject: expect.stringContaining(`CN=${own}`), isIntels: true },
+    mandate: 2,
+    leader: addressIn(1),
+    passing: 2,
+    quorum: 2,
+    forks: [],
+  });
+  expect(document.members.map(({ slot }: { slot: number }) => slot)).toEqual([...slots]);
+  expect(document.members[1].findings[0]).toEqual({
+    group: "chain of trust",
+    check: "chain of trust",
+    result: "failed",
+    expected: "a root",
+    actual: "another",
+  });
+});

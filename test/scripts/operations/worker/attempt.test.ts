@@ -1,0 +1,129 @@
+import { writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { RefusedError, UnansweredError } from "../../../../node/client/index.ts";
+import { description } from "../../../../node/src/services/jobs/schema.ts";
+import { attempt } from "../../../../scripts/operations/worker/attempt.ts";
+import type { Market } from "../../../../scripts/operations/worker/market.ts";
+import type { Ended, Task } from "../../../../scripts/operations/worker/program.ts";
+
+test("a job tells its progress, and ends at its deadline also when no member answers", async () => {
+  const job = description.parse({
+    kind: "wasm",
+    module: "a".repeat(32),
+    deadline: 1,
+    requirements: { cpu: 1, memoryMb: 1 },
+  });
+  const speak = async (route: string, body: { readonly state?: string }) => {
+    if (route.endsWith("/claim")) return { fence: 1, leaseMs: 30, job };
+    // The members fall silent only once the job runs, however long it takes to start.
+    if (body.state === "preparing") return { leaseMs: 30, wanted: "run" };
+    signs.push(body);
+    throw new UnansweredError("nobody is there", { outcome: "indefinite", idempotencyKey: null });
+  };
+  const [said, signs]: [string[], object[]] = [[], []];
+  const stopped = Promise.withResolvers<Ended>();
+  const running = {
+    ended: stopped.promise,
+    progress: () => 42,
+    pause: async () => undefined,
+    stop: async () => stopped.resolve({ exitCode: null, output: "" }),
+  };
+  const { ended } = attempt("c1", {
+    market: { speak, address: "0x1", contract: "0x2" } as unknown as Market,
+    content: { fetch: () => expect.unreachable(), keep: () => expect.unreachable() },
+    programs: { wasm: { start: async () => running } },
+    say: (sentence) => said.push(sentence),
+  });
+  expect(await ended).toBe("lost");
+  expect(said.at(-1)).toContain("its deadline has passed");
+  expect(signs).toContainEqual({ fence: 1, state: "running", progress: 42 });
+});
+
+type Failing = {
+  readonly reward: string;
+  readonly exitCode: number;
+  readonly shareFailures?: true;
+};
+
+/** Runs a program that prints its answer and writes it to a file, which cannot be uploaded. */
+async function failure({ reward, exitCode, ...options }: Failing) {
+  const requirements = { cpu: 1, memoryMb: 1 };
+  const asked = { kind: "wasm", module: "a".repeat(32), deadline: 1, requirements };
+  const job = { ...description.parse(asked), reward };
+  const [said, told]: [string[], unknown[]] = [[], []];
+  const speak = async (route: string, { error }: { readonly error?: string }) => {
+    if (route.endsWith("/fail")) told.push(error);
+    return { fence: 1, leaseMs: 3_600_000, job, wanted: "run" };
+  };
+  async function start({ output }: Task) {
+    await writeFile(join(output, "file"), "the answer");
+    const ended = Promise.resolve({ exitCode, output: "the answer" });
+    return { ended, progress: () => 0, pause: async () => undefined, stop: async () => undefined };
+  }
+  const keep = () => Promise.reject(new Error("no room for the answer"));
+  const { ended } = attempt("c1", {
+    ...options,
+    market: { speak, address: "0x1", contract: "0x2" } as unknown as Market,
+    content: { fetch: () => expect.unreachable(), keep },
+    programs: { wasm: { start } },
+    say: (sentence) => said.push(sentence),
+  });
+  expect(await ended).toBe("failed");
+  expect(said.at(-1)).toContain("the answer");
+  return told;
+}
+
+test("a paid job that fails gives its creator nothing of its output", async () => {
+  expect(await failure({ reward: "1", exitCode: 1 })).toEqual(["exit code 1"]);
+  const [told] = await failure({ reward: "1", exitCode: 0 });
+  expect(told).toContain("could not be handed in");
+  expect(told).not.toContain("the answer");
+});
+
+test("the output of a failure is shared if the job has no reward, or the worker chooses to", async () => {
+  const shared = ["exit code 1: the answer"];
+  expect(await failure({ reward: "0", exitCode: 1 })).toEqual(shared);
+  expect(await failure({ reward: "1", exitCode: 1, shareFailures: true })).toEqual(shared);
+});
+
+/** Runs a job for a member of an earlier release, which refuses names. @returns the calls that carried its results */
+async function success(reward: string, options: { readonly shareOutput?: true } = {}) {
+  const asked = { kind: "wasm", module: "a".repeat(32), deadline: 1 };
+  const job = { ...description.parse({ ...asked, requirements: { cpu: 1, memoryMb: 1 } }), reward };
+  const calls: unknown[] = [];
+  const speak = async (route: string, body: { text?: string; names?: string[] }) => {
+    if (route.endsWith("/log")) calls.push(body.text);
+    if (route.endsWith("/complete")) calls.push(body.names ?? "no names");
+    if (body.names === undefined) return { fence: 1, leaseMs: 3_600_000, job, wanted: "run" };
+    const problem = {
+      status: 400,
+      code: "request.invalid",
+      title: "",
+      outcome: "definite",
+    } as const;
+    throw new RefusedError(problem, { outcome: "definite", idempotencyKey: null });
+  };
+  async function start({ output, onOutput }: Task) {
+    await writeFile(join(output, "file"), "");
+    onOutput?.("the answer");
+    const ended = Promise.resolve({ exitCode: 0, output: "the answer" });
+    return { ended, progress: () => 0, pause: async () => undefined, stop: async () => undefined };
+  }
+  const { ended } = attempt("c1", {
+    ...options,
+    market: { speak, address: "0x1", contract: "0x2" } as unknown as Market,
+    content: { fetch: () => expect.unreachable(), keep: async () => "cid" },
+    programs: { wasm: { start } },
+    say: () => undefined,
+  });
+  expect(await ended).toBe("completed");
+  return calls;
+}
+
+test("a paid job's output is followed only if the worker chooses so, and a result counts without names", async () => {
+  const submissions = [["file"], "no names"];
+  expect(await success("1")).toEqual(submissions);
+  expect(await success("1", { shareOutput: true })).toEqual(["the answer", ...submissions]);
+  expect(await success("0")).toEqual(["the answer", ...submissions]);
+});

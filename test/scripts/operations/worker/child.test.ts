@@ -1,0 +1,18 @@
+import { expect, test } from "vitest";
+import { spawned } from "../../../../scripts/operations/worker/child.ts";
+
+test("a terminal's Ctrl-C reaches the worker alone: its jobs are in groups of their own", async () => {
+  const { pid, ended } = spawned("sh", ["-c", "ps -o pgid= -p $$"], process.env);
+  expect(Number((await ended).output)).toBe(pid);
+});
+
+test("the last line that is a percentage alone is its progress", async () => {
+  const progressOf = async (text: string) => {
+    const { ended, progress } = spawned("printf", ["%b", text], process.env);
+    await ended;
+    return progress();
+  };
+  expect(await progressOf("7 %\\n42.5%\\n99 % of it\\n101 %\\n4")).toBe(42.5);
+  expect(await progressOf("10 %\\r100 %\\r\\n")).toBe(100);
+  expect(await progressOf("it begins\\n")).toBeUndefined();
+});

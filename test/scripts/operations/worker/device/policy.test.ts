@@ -1,0 +1,76 @@
+import fc from "fast-check";
+import { expect, test } from "vitest";
+import {
+  after,
+  beginning,
+  calmMs,
+  fateOfJobs,
+  type Policy,
+  type Readings,
+  type State,
+  suspendMsMax,
+} from "../../../../../scripts/operations/worker/device/policy.ts";
+
+const policy: Policy = { busyMax: 0.25, batteryMin: null, celsiusMax: 80, hours: null };
+const idle: Readings = { busy: 0, isOnMains: true, battery: 100, celsius: 40 };
+const free: State = { isFree: true };
+const noon = { nowMs: 0, hour: 12 };
+
+test.each([
+  ["its owner uses it", { busy: 0.3 }, {}, "30 % of its processors are in use"],
+  ["it is unplugged", { isOnMains: false }, {}, "it runs on its battery"],
+  ["its battery is low", { isOnMains: false, battery: 49 }, { batteryMin: 50 }, "at 49 %"],
+  ["it is hot", { celsius: 81 }, {}, "81 °C"],
+  ["it is not the time", {}, { hours: { from: 22, to: 7 } }, "from 22 to 7"],
+  ["it is not the time yet", {}, { hours: { from: 13, to: 20 } }, "from 13 to 20"],
+])("it stops at once when %s, and says so", (_, readings, limits, why) => {
+  const state = after(free, { ...idle, ...readings }, { ...policy, ...limits }, noon);
+  expect(state).toMatchObject({ isFree: false, why: expect.stringContaining(why) });
+});
+
+test.each([
+  ["what can't be read", { busy: null, isOnMains: null, battery: null, celsius: null }, {}],
+  ["a battery that is full enough", { isOnMains: false, battery: 50 }, { batteryMin: 50 }],
+  ["a low one that is being charged", { battery: 3 }, { batteryMin: 50 }],
+  ["an hour of its own", {}, { hours: { from: 12, to: 13 } }],
+  ["one of a night that is long", {}, { hours: { from: 22, to: 13 } }],
+])("%s is fine", (_, readings, limits) => {
+  expect(after(free, { ...idle, ...readings }, { ...policy, ...limits }, noon)).toEqual(free);
+});
+
+test("it begins with the first look that finds nothing against it", () => {
+  expect(after(beginning(0), idle, policy, noon)).toEqual(free);
+  expect(after(beginning(0), { ...idle, busy: 1 }, policy, noon)).toMatchObject({ isFree: false });
+});
+
+test("a load that stays near the limit doesn't have it go back and forth", () => {
+  let state: State = free;
+  const seen = [0.26, 0.24, 0.26, 0.24].flatMap((busy) => Array(60).fill(busy) as number[]);
+  const changes = seen.filter((busy, nth) => {
+    const before = state.isFree;
+    state = after(state, { ...idle, busy }, policy, { nowMs: nth * 5_000, hour: 12 });
+    return state.isFree !== before;
+  });
+  expect(changes).toEqual([0.26]);
+});
+
+const look = fc.record({ busy: fc.double({ min: 0, max: 1, noNaN: true }), ms: fc.nat(20_000) });
+
+test("whatever is read: it is free only after a calm minute, and gives back what waited too long", () => {
+  fc.assert(
+    fc.property(fc.array(look, { minLength: 1, maxLength: 60 }), (looks) => {
+      let state: State = free;
+      let [nowMs, busyMs, restedMs] = [0, Number.NEGATIVE_INFINITY, 0];
+      for (const { busy, ms } of looks) {
+        nowMs += ms;
+        state = after(state, { ...idle, busy }, policy, { nowMs, hour: 12 });
+        if (busy > policy.busyMax) busyMs = nowMs;
+        if (state.isFree) restedMs = nowMs;
+        expect(state.isFree && nowMs - busyMs < calmMs).toBe(false);
+        const fate = fateOfJobs(state, nowMs);
+        expect(fate === "run").toBe(state.isFree);
+        if (nowMs - restedMs >= suspendMsMax + 20_000) expect(fate).toBe("giveBack");
+      }
+    }),
+  );
+});

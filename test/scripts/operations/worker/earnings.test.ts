@@ -1,0 +1,69 @@
+/** When a worker settles its earnings, with a fake market and a fake chain. */
+import { expect, test } from "vitest";
+import type { Endpoint } from "../../../../node/src/chain/endpoints/rpc.ts";
+import { settleEarnings } from "../../../../scripts/operations/worker/earnings.ts";
+import type { Market } from "../../../../scripts/operations/worker/market.ts";
+
+const worker = `0x${"a1".repeat(20)}`;
+const price = 10n ** 9n;
+const cost = 250_000n * price;
+const job = {
+  id: "c5",
+  status: "confirmed",
+  isHalved: false,
+  worker,
+  reward: `${10n ** 18n}`,
+  token: null,
+  chain: { book: `0x${"b0".repeat(20)}` },
+};
+
+/** @param version the version that the contract reports */
+async function toldOf(
+  its: object,
+  balance = 0n,
+  version = `0x${"2".padStart(64, "0")}`,
+): Promise<readonly string[]> {
+  const told: string[] = [];
+  const market = {
+    address: worker,
+    ask: async (route: string) => {
+      if (route === "GET /api/v1/jobs") return [{ ...job, ...its }];
+      throw new Error("it was asked to settle it");
+    },
+  } as unknown as Market;
+  const rpc = {
+    call: async (method: string) => {
+      if (method === "eth_gasPrice") return `0x${price.toString(16)}`;
+      if (method === "eth_call") return version;
+      return method === "eth_accounts" ? [] : "0x0";
+    },
+  } as unknown as Endpoint;
+  const account = {
+    address: worker,
+    balance: async () => balance,
+    send: async () => ({ logs: [] }),
+  };
+  const say = (sentence: string) => told.push(sentence);
+  await settleEarnings({ market, rpc, account, say }, AbortSignal.abort());
+  return told;
+}
+
+test("a worker settles what it earned, and says what is in the way", async () => {
+  expect(await toldOf({}, cost)).toEqual(["c5: not settled yet: it was asked to settle it"]);
+  expect(await toldOf({ status: "failed", isHalved: true }, cost)).toHaveLength(1);
+  expect(await toldOf({ status: "failed", isHalved: true }, cost, "0x")).toEqual([
+    'c5: its contract shares no reward, and refunds the creator; anyone can settle it, by "job settle c5"',
+  ]);
+  expect(await toldOf({}, cost - 1n)).toEqual([
+    `c5: ${worker} needs 0.00025 coins to settle it; anyone can settle it, by "job settle c5"`,
+  ]);
+  expect(await toldOf({ reward: "1" }, cost)).toEqual([
+    'c5: to settle it costs more than it pays; anyone can settle it, by "job settle c5"',
+  ]);
+});
+
+test("what others earned, or nobody, is left to them", async () => {
+  expect(await toldOf({ worker: `0x${"b0".repeat(20)}` }, cost)).toEqual([]);
+  expect(await toldOf({ status: "failed" }, cost)).toEqual([]);
+  expect(await toldOf({ chain: null }, cost)).toEqual([]);
+});

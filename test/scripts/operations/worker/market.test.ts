@@ -1,0 +1,86 @@
+import { expect, test } from "vitest";
+import { openMarket } from "../../../../scripts/operations/worker/market.ts";
+import { serveHttp } from "../../../support/servers.ts";
+
+/** Routes that answer everyone. */
+const open = ["/status", "/members"];
+const status = JSON.stringify({ chain: { id: 1, contract: `0x${"33".repeat(20)}` } });
+const signer = `0x${"17".repeat(32)}`;
+
+test("a token goes with every call that may need one", async () => {
+  const heard: unknown[] = [];
+  const member = await serveHttp(({ url, headers }, response) => {
+    const [path = ""] = url?.split("?") ?? [];
+    if (!open.includes(path)) heard.push([path, headers.authorization]);
+    response.setHeader("content-type", "application/json");
+    response.end(status);
+  });
+  const market = await openMarket({ members: [member], signer, contract: null, token: "mine" });
+  await market.ask("GET /asked");
+  await market.speak("POST /spoken");
+  await market.proof("key");
+  await market.raw("GET", "/raw", {});
+  const paths = ["/asked", "/spoken", "/proof", "/raw"];
+  expect(heard).toEqual(paths.map((path) => [path, "mine"]));
+});
+
+test("a refusal of a file is final, and said in its own words; what one member lacks, another may have", async () => {
+  const asked: string[] = [];
+  const refusing = (code: number, detail: string) =>
+    serveHttp(({ url = "" }, response) => {
+      if (open.includes(url)) return void response.end(status);
+      asked.push(detail);
+      response.writeHead(code, { "content-type": "application/problem+json" });
+      const problem = { status: code, code: "content.no", title: "No", outcome: "definite" };
+      response.end(JSON.stringify({ ...problem, detail }));
+    });
+  const members = [await refusing(404, "not here"), await refusing(413, "no room")];
+  members.push(await refusing(413, "no room either"));
+  const market = await openMarket({ members, signer, contract: null });
+  const uploaded = market.raw("POST", "/api/v1/content?by=me", { body: new Uint8Array(1) });
+  await expect(uploaded).rejects.toThrow(/^POST \/api\/v1\/content: content.no: no room$/);
+  expect(asked).toEqual(["not here", "no room"]);
+});
+
+test("a file waits for members that have no leader for a moment", async () => {
+  let asked = 0;
+  const member = await serveHttp(({ url = "" }, response) => {
+    if (open.includes(url)) return void response.end(status);
+    asked += 1;
+    if (asked > 1) return void response.end("{}");
+    response.writeHead(503, { "content-type": "application/problem+json" });
+    response.end(JSON.stringify({ status: 503, code: "leader.none", title: "No leader" }));
+  });
+  const market = await openMarket({ members: [member], signer, contract: null });
+  await market.raw("POST", "/api/v1/content", { body: new Uint8Array(1) });
+  expect(asked).toBe(2);
+});
+
+test("a nonce from when this machine's clock was ahead is learnt from", async () => {
+  const used = Date.now() + 86_400_000;
+  const said: number[] = [];
+  const member = await serveHttp(async (request, response) => {
+    if (open.includes(request.url ?? "")) return void response.end(status);
+    const { nonce } = JSON.parse(Buffer.concat(await request.toArray()).toString()) as {
+      readonly nonce: number;
+    };
+    said.push(nonce);
+    response.setHeader("content-type", "application/problem+json");
+    if (nonce > used) return void response.end("{}");
+    const problem = { status: 409, code: "nonce.used", title: "No", outcome: "definite" };
+    response.writeHead(409).end(JSON.stringify({ ...problem, last: used }));
+  });
+  const market = await openMarket({ members: [member], signer, contract: null });
+  await market.speak("POST /api/v1/workers/heartbeat");
+  expect(said).toEqual([expect.any(Number), used + 1]);
+});
+
+test("a file comes from the next member if one accepts the request and stops serving", async () => {
+  const stuck = await serveHttp(({ url = "" }, response) => {
+    if (open.includes(url)) response.end(status);
+    else if (url === "/health") response.writeHead(503).end();
+  });
+  const serving = await serveHttp((_request, response) => response.end("file"));
+  const market = await openMarket({ members: [stuck, serving], signer, contract: null });
+  expect(Buffer.from(await market.raw("GET", "/ipfs/any", {})).toString()).toBe("file");
+});

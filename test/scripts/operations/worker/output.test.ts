@@ -1,0 +1,58 @@
+import { execFileSync } from "node:child_process";
+import { mkdir, symlink, truncate, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { outputMax, outputOf, textWith } from "../../../../scripts/operations/worker/output.ts";
+import { temporaryFolder } from "../../../support/folders.ts";
+
+test("a result is the plain files, also of folders, in the order of their paths", async () => {
+  const [folder, elsewhere] = [temporaryFolder(), temporaryFolder()];
+  await mkdir(join(folder, "frames/empty"), { recursive: true });
+  const paths = ["Bericht März.txt", "frames/a.txt", "z"];
+  for (const path of paths) await writeFile(join(folder, path), path);
+  await writeFile(join(elsewhere, "secret"), "secret");
+  await symlink(join(elsewhere, "secret"), join(folder, "link"));
+  await symlink(elsewhere, join(folder, "frames/folder"));
+  execFileSync("mkfifo", [join(folder, "pipe")]);
+  const output = await outputOf(folder);
+  expect(output.files.map(({ bytes }) => Buffer.from(bytes).toString())).toEqual(paths);
+  expect(textWith("done", output, ["c1", "c2", "c1"]).split("\n")).toEqual([
+    "done",
+    "The worker handed in these files of /output:",
+    "c1  Bericht März.txt",
+    "c2  frames/a.txt",
+    "c1  z",
+    "The worker left out what is no plain file, such as links: 3",
+    "",
+  ]);
+});
+
+test("a job's text stays as it is for one file, and within its limit for the most files", () => {
+  const file = { path: "a\n".repeat(1_000), bytes: new Uint8Array() };
+  expect(textWith("4", { files: [file], leftOut: 0 }, ["c1"])).toBe("4");
+  const files = Array.from({ length: outputMax.files }, () => file);
+  const cids = files.map(() => "c".repeat(59));
+  const text = textWith("x".repeat(65_536), { files, leftOut: 0 }, cids);
+  expect(text).toHaveLength(65_536);
+  expect(text.match(/^c{59} /gm)).toHaveLength(outputMax.files);
+});
+
+test("folders count towards a bound too", async () => {
+  const folder = temporaryFolder();
+  for (let each = 0; each <= outputMax.entries; each++) await mkdir(join(folder, `${each}`));
+  await expect(outputOf(folder)).rejects.toThrow("too many entries: expected at most 1024");
+});
+
+test("all of them together have a bound", async () => {
+  const folder = temporaryFolder();
+  await writeFile(join(folder, "a"), "a");
+  await writeFile(join(folder, "b"), "");
+  await truncate(join(folder, "b"), outputMax.bytes);
+  await expect(outputOf(folder)).rejects.toThrow("too large");
+});
+
+test("so has their number", async () => {
+  const folder = temporaryFolder();
+  for (let each = 0; each <= outputMax.files; each++) await writeFile(join(folder, `${each}`), "");
+  await expect(outputOf(folder)).rejects.toThrow("257 files: expected at most 256");
+});

@@ -1,0 +1,159 @@
+import { execFileSync, spawn } from "node:child_process";
+import { randomUUID } from "node:crypto";
+import { once } from "node:events";
+import { existsSync } from "node:fs";
+import { chown, mkdir, readdir, readFile, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { description } from "../../../../node/src/services/jobs/schema.ts";
+import { openFolders, removeLeftFolders } from "../../../../scripts/operations/worker/folders.ts";
+import { wasmProgram } from "../../../../scripts/operations/worker/wasm.ts";
+import { temporaryFolder } from "../../../support/folders.ts";
+import { printsVariables } from "../../../support/printsVariables.ts";
+
+const words = await readFile("scripts/commands/demo/words.wasm");
+const { signal } = new AbortController();
+
+/** Compiled with `wat2wasm` from the text above each. */
+const modules = {
+  // (import "wasi_snapshot_preview1" "path_symlink" (func $link (param i32 i32 i32 i32 i32) (result i32)))
+  // (memory (export "memory") 1) (data (i32.const 0) ".s")
+  // (func (export "_start")
+  //   (drop (call $link (i32.const 0) (i32.const 1) (i32.const 4) (i32.const 1) (i32.const 1))))
+  links:
+    "AGFzbQEAAAABDQJgBX9/f39/AX9gAAACJwEWd2FzaV9zbmFwc2hvdF9wcmV2aWV3MQxwYXRoX3N5bWxpbmsAAAMCAQEFAwEAAQcTAgZtZW1vcnkCAAZfc3RhcnQAAQoRAQ8AQQBBAUEEQQFBARAAGgsLCAEAQQALAi5z",
+  // (memory (export "memory") 1) (func (export "_start") (loop (br 0)))
+  loops: "AGFzbQEAAAABBAFgAAADAgEABQMBAAEHEwIGbWVtb3J5AgAGX3N0YXJ0AAAKCQEHAANADAALCw==",
+  // (import "constructor" "constructor" (func $evaluate)) (export "_start" (func $evaluate))
+  // (memory (export "memory") 1)
+  evaluates:
+    "AGFzbQEAAAABBAFgAAACGwELY29uc3RydWN0b3ILY29uc3RydWN0b3IAAAUDAQABBxMCBl9zdGFydAAABm1lbW9yeQIA",
+  // (import "wasi_snapshot_preview1" "path_create_directory" (func $mkdir (param i32 i32 i32) (result i32)))
+  // (import "wasi_snapshot_preview1" "path_open"
+  //   (func $open (param i32 i32 i32 i32 i32 i64 i64 i32 i32) (result i32)))
+  // (memory (export "memory") 1) (data (i32.const 0) "d/f")
+  // (func (export "_start")
+  //   (drop (call $mkdir (i32.const 4) (i32.const 0) (i32.const 1)))
+  //   (drop (call $open (i32.const 4) (i32.const 0) (i32.const 0) (i32.const 3) (i32.const 1)
+  //     (i64.const 0) (i64.const 0) (i32.const 0) (i32.const 8))))
+  makesFolder:
+    "AGFzbQEAAAABGANgA39/fwF/YAl/f39/f35+f38Bf2AAAAJTAhZ3YXNpX3NuYXBzaG90X3ByZXZpZXcxFXBhdGhfY3JlYXRlX2RpcmVjdG9yeQAAFndhc2lfc25hcHNob3RfcHJldmlldzEJcGF0aF9vcGVuAAEDAgECBQMBAAEHEwIGbWVtb3J5AgAGX3N0YXJ0AAIKIgEgAEEEQQBBARAAGkEEQQBBAEEDQQFCAEIAQQBBCBABGgsLCQEAQQALA2QvZg==",
+  printsVariables,
+};
+
+type Given = { readonly module?: Uint8Array; readonly env?: Readonly<Record<string, string>> };
+
+async function begin(command: readonly string[], { module = words, env = {} }: Given = {}) {
+  const folder = temporaryFolder();
+  const output = join(folder, "output");
+  for (const each of [join(folder, "inputs"), output]) await mkdir(each);
+  await writeFile(join(folder, "inputs", "text"), "one two  three\nfour");
+  await writeFile(join(folder, "secret"), "of this machine");
+  const requirements = { cpu: 1, memoryMb: 64 };
+  const its = { kind: "wasm", module: "a".repeat(32), command, requirements, deadline: 1 };
+  const program = wasmProgram({
+    fetch: async () => module,
+    keep: () => expect.unreachable("nothing is kept"),
+  });
+  const task = { name: "job", description: description.parse(its), env, folder, output };
+  return { output, running: await program.start(task, signal) };
+}
+
+const beginOwn = (name: keyof typeof modules, env = {}) =>
+  begin([], { module: Buffer.from(modules[name], "base64"), env });
+
+test("a module reads its inputs, and writes its result", async () => {
+  const { output, running } = await begin(["text"]);
+  expect(await running.ended).toEqual({ exitCode: 0, output: "4" });
+  expect(await readFile(join(output, "words"), "utf8")).toBe("4");
+});
+
+test("files that it writes into folders are a part of its result", async () => {
+  const { output, running } = await beginOwn("makesFolder");
+  expect(await running.ended).toEqual({ exitCode: 0, output: "" });
+  expect(await readdir(output, { recursive: true })).toEqual(["d", "d/f"]);
+});
+
+test("it comes to nothing else on this machine", async () => {
+  const { running } = await begin(["../secret"]);
+  expect((await running.ended).exitCode).toBeGreaterThan(0);
+});
+
+test("it makes no links, which would lead out of its folder", async () => {
+  const { output, running } = await beginOwn("links");
+  expect(await running.ended).toEqual({ exitCode: 0, output: "" });
+  expect(await readdir(output)).toEqual([]);
+});
+
+test("it gets no function but those of WASI", async () => {
+  const { exitCode, output } = await (await beginOwn("evaluates")).running.ended;
+  expect([exitCode, output]).toEqual([1, expect.stringContaining('Import #0 "constructor"')]);
+});
+
+test("its variables are for the module, and no settings of what runs it", async () => {
+  const env = { NODE_OPTIONS: "--nonsense", two: "lines\nof it" };
+  const { running } = await beginOwn("printsVariables", env);
+  const output = "NODE_OPTIONS=--nonsense\0two=lines\nof it\0";
+  expect(await running.ended).toEqual({ exitCode: 0, output });
+});
+
+test("one that is stopped has ended", async () => {
+  const { running } = await begin(["text"]);
+  await running.stop();
+  expect((await running.ended).exitCode).toBeNull();
+});
+
+test("one that never ends does so once its worker was killed", async () => {
+  const folder = temporaryFolder();
+  await mkdir(join(folder, "inputs"));
+  const its = { kind: "wasm", module: "a".repeat(32), requirements: { cpu: 1, memoryMb: 64 } };
+  const task = {
+    description: description.parse({ ...its, deadline: 1 }),
+    env: {},
+    folder,
+    output: folder,
+  };
+  const main = `
+    import { wasmProgram } from "./scripts/commands/work/wasm.ts";
+    const module = Buffer.from("${modules.loops}", "base64");
+    await wasmProgram({ fetch: async () => module }).start(${JSON.stringify(task)});
+    console.log("begun");`;
+  const worker = spawn(process.execPath, ["--input-type=module", "--eval", main]);
+  await once(worker.stdout, "data");
+  const pid = Number(execFileSync("pgrep", ["-P", `${worker.pid}`]));
+  const isThere = () => {
+    try {
+      return process.kill(pid, 0);
+    } catch {
+      return false;
+    }
+  };
+  expect(isThere()).toBe(true);
+  worker.kill("SIGKILL");
+  await expect.poll(isThere).toBe(false);
+});
+
+test("one that rests when its worker is killed is ended by the next run", async () => {
+  const owner = `test-${randomUUID()}`;
+  const { remove, ...folders } = await openFolders(owner);
+  const its = { kind: "wasm", module: "a".repeat(32), requirements: { cpu: 1, memoryMb: 64 } };
+  const task = { name: "job", description: description.parse({ ...its, deadline: 1 }), env: {} };
+  const program = wasmProgram({
+    fetch: async () => Buffer.from(modules.loops, "base64"),
+    keep: () => expect.unreachable("nothing is kept"),
+  });
+  const running = await program.start({ ...task, ...folders }, signal);
+  await running.pause(true);
+  await removeLeftFolders(owner);
+  expect(await running.ended).toMatchObject({ exitCode: null });
+  await remove();
+});
+
+test.runIf(process.getuid?.() === 0)("what another user put there is left alone", async () => {
+  const owner = `test-${randomUUID()}`;
+  const { folder, remove } = await openFolders(owner);
+  await chown(folder, 65_534, 65_534);
+  await removeLeftFolders(owner);
+  expect(existsSync(folder)).toBe(true);
+  await remove();
+});

@@ -1,0 +1,45 @@
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { readRecord } from "../../../scripts/target/record.ts";
+import { temporaryFolder } from "../../support/folders.ts";
+
+/** As commit d805584 wrote it, but for the folder. */
+const first = `{
+  "format": 2,
+  "nodes": [
+    {
+      "number": 1,
+      "wallet": "0x1ad5f76f40ad874ad0fe91df2100892ef6874b26",
+      "leaving": false
+    }
+  ],
+  "lastNumber": 1,
+  "basePort": 28200,
+  "blockTimeSeconds": null,
+  "deployment": {
+    "chainId": 31337,
+    "contract": "0x5fbdb2315678afecb367f032d93f642f64180aa3",
+    "appId": "170ed6f8aec2639dc6e1e08346ee249009872c64"
+  },
+  "supervisor": null,
+  "processes": [],
+  "socketDir": "/tmp/cluster/sockets"
+}
+`;
+
+function written(text: string): string {
+  const directory = temporaryFolder();
+  const path = join(directory, "cluster.json");
+  writeFileSync(path, text);
+  return path;
+}
+
+test("the first release's record of a cluster is read", () => {
+  expect(readRecord(written(first))).toEqual({ ...JSON.parse(first), tls: false });
+});
+
+test("one of another format is refused, and says how to go on", () => {
+  const path = written(first.replace('"format": 2', '"format": 3'));
+  expect(() => readRecord(path)).toThrow(`${path} is of format 3`);
+});

@@ -1,7 +1,0 @@
-import { expect, test } from "vitest";
-import { findBasePort } from "../../../../scripts/testbed/cluster/ports.ts";
-
-test("who looks for ports at the same time gets others", async () => {
-  const found = await Promise.all(Array.from({ length: 6 }, () => findBasePort(3)));
-  expect(new Set(found).size).toBe(found.length);
-});
