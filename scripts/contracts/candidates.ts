@@ -1,4 +1,4 @@
-/** The identity of future members, from their own guest agents. The derivation is the one that the node uses. */
+/** Reads the identities of future members from their guest agents, with the same key derivation as the node. */
 import type { Log } from "../../node/src/runtime/ports.ts";
 import { type Enclave, openEnclave } from "../../node/src/tee/own/enclave.ts";
 import { reasonOf } from "../lib/failure.ts";
@@ -19,12 +19,12 @@ export type Candidate = {
   readonly composeHash: string;
 };
 
-const silent: Log = {
+const silentLog: Log = {
   debug: () => undefined,
   info: () => undefined,
   warn: () => undefined,
   error: () => undefined,
-  child: () => silent,
+  child: () => silentLog,
 };
 
 /** @throws EnclaveError, or a TimeoutError when an agent does not answer within `timeoutMs` */
@@ -39,15 +39,18 @@ async function readCandidate(
   { name, endpoint }: AgentAddress,
   timeoutMs: number,
 ): Promise<Candidate> {
-  const enclave = await enclaveAt({ endpoint, timeoutMs }).catch((error) => {
+  const enclave = await openCandidateEnclave({ endpoint, timeoutMs }).catch((error) => {
     throw new Error(`${name}: ${reasonOf(error)}`, { cause: error });
   });
   const { wallet, kmsRoot, appId, composeHash } = enclave;
   return { name, wallet: wallet.address, kmsRoot, appId, composeHash };
 }
 
-/** @param candidate.walletSecret as the node has it @throws Error that says what did not answer, or what was wrong */
-export async function enclaveAt(candidate: {
+/**
+ * @param candidate.walletSecret the same value as the node's
+ * @throws Error that says what did not respond, or what was wrong
+ */
+export async function openCandidateEnclave(candidate: {
   readonly endpoint: string;
   readonly timeoutMs: number;
   readonly walletSecret?: string | null;
@@ -57,7 +60,7 @@ export async function enclaveAt(candidate: {
   const onWaiting = (reason: string) => {
     waitedFor = reason;
   };
-  return openEnclave({ ...candidate, log: silent, signal, onWaiting }).catch((error) => {
+  return openEnclave({ ...candidate, log: silentLog, signal, onWaiting }).catch((error) => {
     if (!signal.aborted) throw error;
     throw new Error(`no identity in ${candidate.timeoutMs} ms: ${waitedFor}`, { cause: error });
   });

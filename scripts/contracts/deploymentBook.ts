@@ -3,25 +3,25 @@ import * as AbiConstructor from "ox/AbiConstructor";
 import * as Hex from "ox/Hex";
 import { deploymentBookAbi } from "../../node/src/chain/abi/deploymentBook.abi.ts";
 import type { Endpoint } from "../../node/src/chain/endpoints/rpc.ts";
-import { type Build, buildFoundAt, currentBuild } from "./builds/build.ts";
-import { type Creation, creationOf } from "./factory.ts";
+import { type Build, currentBuild, findDeployedBuild } from "./builds/build.ts";
+import { type Creation, encodeCreation } from "./factory.ts";
 
 /** anvil's first account, which sets up a development chain. */
 export const developer = "0xf39fd6e51aad88f6f4ce6ab8827279cfffb92266";
 
 /** The book that a new development chain gets today. */
-export function developmentBookOf(membership: string): Creation {
-  return deploymentBookOf(membership, developer);
+export function developmentBookCreation(membership: string): Creation {
+  return deploymentBookCreation(membership, developer);
 }
 
 /** The book that this development chain has had from the start. */
 export async function findDevelopmentBook(rpc: Endpoint, membership: string): Promise<Creation> {
-  const createdBy = (build: Build) => deploymentBookOf(membership, developer, build);
-  return createdBy(await buildFoundAt(rpc, createdBy));
+  const createdBy = (build: Build) => deploymentBookCreation(membership, developer, build);
+  return createdBy(await findDeployedBuild(rpc, createdBy));
 }
 
 /** There is one for each cluster and first owner, whoever creates it. */
-export function deploymentBookOf(
+export function deploymentBookCreation(
   membership: string,
   owner: string,
   { bytecode: { deploymentBook } }: Build = currentBuild,
@@ -30,5 +30,5 @@ export function deploymentBookOf(
     bytecode: deploymentBook,
     args: [owner as Hex.Hex],
   });
-  return creationOf(bytecode, Hex.padLeft(membership.toLowerCase() as Hex.Hex, 32));
+  return encodeCreation(bytecode, Hex.padLeft(membership.toLowerCase() as Hex.Hex, 32));
 }

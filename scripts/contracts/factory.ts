@@ -18,13 +18,13 @@ export type Creation = {
 };
 
 /** @param bytecode with the constructor's arguments @param salt 32 bytes */
-export function creationOf(bytecode: `0x${string}`, salt: `0x${string}`): Creation {
+export function encodeCreation(bytecode: `0x${string}`, salt: `0x${string}`): Creation {
   const address = ContractAddress.fromCreate2({ from: factory, bytecode, salt });
   return { address: address.toLowerCase() as `0x${string}`, data: Hex.concat(salt, bytecode) };
 }
 
 /** Contracts that do not exist yet, in the order in which to create them. @throws ChainError, RpcRefusal */
-export async function missingOf<Kind extends Creation>(
+export async function findMissingContracts<Kind extends Creation>(
   rpc: Endpoint,
   all: readonly Kind[],
 ): Promise<readonly Kind[]> {

@@ -1,7 +1,7 @@
 /** Functions that only membership contracts of version 1 have. Votes may still call them there. */
 import * as Abi from "ox/Abi";
 
-export const formerMembershipAbi = Abi.from([
+export const legacyMembershipAbi = Abi.from([
   "function setMinting(bool open, uint96 price)",
   "function withdraw(address to)",
   "function setGateInstances(bool gated)",

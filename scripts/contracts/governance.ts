@@ -9,23 +9,23 @@ import * as Hex from "ox/Hex";
 import * as Value from "ox/Value";
 import { clusterTokenAbi } from "../../node/src/chain/abi/governance.abi.ts";
 import { answerAs, type Endpoint, hexText } from "../../node/src/chain/endpoints/rpc.ts";
-import { type Build, buildFoundAt, currentBuild, type Pace } from "./builds/build.ts";
+import { type Build, currentBuild, findDeployedBuild, type VoteTiming } from "./builds/build.ts";
 import { developer } from "./deploymentBook.ts";
-import { type Creation, creationOf } from "./factory.ts";
+import { type Creation, encodeCreation } from "./factory.ts";
 import { clusterGovernanceAbi } from "./governance.bytecode.ts";
-import { versionOf } from "./version.ts";
+import { readVersion } from "./version.ts";
 
 type Address = `0x${string}`;
 export type GovernanceContract = Creation & { readonly kind: "token" | "governance" };
 
-/** The pace of a governance that is created today. */
+/** The vote timing of a newly created governance. */
 export const { pace } = currentBuild.votes;
 
 /** In the order in which to create them. @param founder gets all tokens, and is the first guardian */
-export function governanceOf(
+export function governanceCreations(
   membership: string,
   founder: string,
-  { votingDelay, votingPeriod, delay }: Pace = pace,
+  { votingDelay, votingPeriod, delay }: VoteTiming = pace,
   { bytecode, parameters, votes }: Build = currentBuild,
 ): readonly [GovernanceContract, GovernanceContract] {
   const salt = Hex.padLeft(membership.toLowerCase() as Hex.Hex, 32);
@@ -34,7 +34,7 @@ export function governanceOf(
     bytecode: bytecode.clusterToken,
     args: ["dstack cluster", "CLUSTER", guardian, Value.fromEther(String(votes.supply))],
   });
-  const created = creationOf(token, salt);
+  const created = encodeCreation(token, salt);
   const terms = {
     votingDelay,
     votingPeriod,
@@ -52,7 +52,7 @@ export function governanceOf(
   });
   return [
     { kind: "token", ...created },
-    { kind: "governance", ...creationOf(governance, salt) },
+    { kind: "governance", ...encodeCreation(governance, salt) },
   ];
 }
 
@@ -62,15 +62,16 @@ export async function findGovernance(
   membership: string,
   founder: string,
 ): Promise<readonly [GovernanceContract, GovernanceContract]> {
-  const createdBy = (build: Build) => governanceOf(membership, founder, build.votes.pace, build);
-  return createdBy(await buildFoundAt(rpc, (build) => createdBy(build)[1]));
+  const createdBy = (build: Build) =>
+    governanceCreations(membership, founder, build.votes.pace, build);
+  return createdBy(await findDeployedBuild(rpc, (build) => createdBy(build)[1]));
 }
 
 /** The contracts that this development chain has had from the start. */
 export async function findDevelopmentContracts(rpc: Endpoint, membership: string) {
-  return developmentContractsOf(
+  return developmentCreations(
     membership,
-    await buildFoundAt(rpc, (build) => developmentContractsOf(membership, build)[1]),
+    await findDeployedBuild(rpc, (build) => developmentCreations(membership, build)[1]),
   );
 }
 
@@ -83,16 +84,16 @@ export async function findDevelopmentGovernance(
 }
 
 /** The governance that a new development chain gets today. */
-export function developmentGovernanceOf(membership: string): GovernanceContract {
-  return developmentContractsOf(membership, currentBuild)[1];
+export function developmentGovernanceCreation(membership: string): GovernanceContract {
+  return developmentCreations(membership, currentBuild)[1];
 }
 
-function developmentContractsOf(membership: string, build: Build) {
-  return governanceOf(membership, developer, build.votes.developmentPace, build);
+function developmentCreations(membership: string, build: Build) {
+  return governanceCreations(membership, developer, build.votes.developmentPace, build);
 }
 
 /** The governance contract creates it first, so its nonce is 1. */
-export function timelockOf(governance: Address): Address {
+export function computeTimelockAddress(governance: Address): Address {
   return ContractAddress.fromCreate({ from: governance, nonce: 1n }).toLowerCase() as Address;
 }
 
@@ -103,18 +104,21 @@ const getters = {
   clusterparams: AbiFunction.fromAbi(clusterGovernanceAbi, "PARAMS"),
   timelock: AbiFunction.fromAbi(clusterGovernanceAbi, "TIMELOCK"),
 };
-export type GovernanceParts = Readonly<Record<keyof typeof getters, Address>>;
+export type GovernanceAddresses = Readonly<Record<keyof typeof getters, Address>>;
 
 /** @throws Error if there is no `ClusterGovernance`, or one of a later release */
-export async function governanceParts(rpc: Endpoint, governance: string): Promise<GovernanceParts> {
-  // It creates its parts, so they have its version.
-  await versionOf(rpc, governance, "ClusterGovernance");
+export async function readGovernanceAddresses(
+  rpc: Endpoint,
+  governance: string,
+): Promise<GovernanceAddresses> {
+  // The governance contract creates the other contracts, so they have its version.
+  await readVersion(rpc, governance, "ClusterGovernance");
   const parts = Object.entries(getters).map(async ([name, getter]) => {
     const call = { to: governance, data: AbiFunction.encodeData(getter) };
-    const answer = answerAs(hexText, await rpc.call("eth_call", [call, "latest"]), name);
-    if (answer === "0x") throw new Error(`there is no ClusterGovernance at ${governance}`);
-    const part = AbiFunction.decodeResult(getter, answer as Hex.Hex);
+    const response = answerAs(hexText, await rpc.call("eth_call", [call, "latest"]), name);
+    if (response === "0x") throw new Error(`there is no ClusterGovernance at ${governance}`);
+    const part = AbiFunction.decodeResult(getter, response as Hex.Hex);
     return [name, part.toLowerCase()] as const;
   });
-  return Object.fromEntries(await Promise.all(parts)) as GovernanceParts;
+  return Object.fromEntries(await Promise.all(parts)) as GovernanceAddresses;
 }

@@ -1,13 +1,13 @@
 /**
- * A cluster's job book, and the verifier that it asks. Their addresses follow from the membership contract's and from
- * the build that created them. So anybody can create them, and nobody has to be told where they are.
+ * A cluster's job book and its receipt verifier. Their addresses are derived from the membership contract's address and
+ * the build that created them, so anybody can create or find them.
  */
 import * as AbiConstructor from "ox/AbiConstructor";
 import * as Hex from "ox/Hex";
 import { jobBookAbi } from "../../node/src/chain/abi/jobBook.abi.ts";
 import type { Endpoint } from "../../node/src/chain/endpoints/rpc.ts";
-import { type Build, buildFoundAt, currentBuild } from "./builds/build.ts";
-import { type Creation, creationOf, missingOf } from "./factory.ts";
+import { type Build, currentBuild, findDeployedBuild } from "./builds/build.ts";
+import { type Creation, encodeCreation, findMissingContracts } from "./factory.ts";
 import { receiptVerifierAbi } from "./receiptVerifier.ts";
 
 type Address = `0x${string}`;
@@ -25,36 +25,38 @@ export async function findJobAddresses(
 }
 
 /** Addresses of the contracts that would be created today. */
-export function jobAddressesOf(membership: string): Readonly<Record<JobContract["kind"], Address>> {
-  const [receiptVerifier, jobBook] = jobContractsOf(membership, currentBuild);
+export function computeJobAddresses(
+  membership: string,
+): Readonly<Record<JobContract["kind"], Address>> {
+  const [receiptVerifier, jobBook] = jobContractCreations(membership, currentBuild);
   return { receiptVerifier: receiptVerifier.address, jobBook: jobBook.address };
 }
 
 /** Contracts that do not exist yet, in the order in which to create them. @throws ChainError, RpcRefusal */
-export async function missingJobContracts(
+export async function findMissingJobContracts(
   rpc: Endpoint,
   membership: string,
 ): Promise<readonly JobContract[]> {
-  return await missingOf(rpc, await findJobContracts(rpc, membership));
+  return await findMissingContracts(rpc, await findJobContracts(rpc, membership));
 }
 
 export async function findJobContracts(rpc: Endpoint, membership: string) {
-  const build = await buildFoundAt(rpc, (each) => jobContractsOf(membership, each)[1]);
-  return jobContractsOf(membership, build);
+  const build = await findDeployedBuild(rpc, (each) => jobContractCreations(membership, each)[1]);
+  return jobContractCreations(membership, build);
 }
 
-export function jobContractsOf(
+export function jobContractCreations(
   membership: string,
   { bytecode }: Build,
 ): readonly [JobContract, JobContract] {
-  const verifier = creationOf(
+  const verifier = encodeCreation(
     AbiConstructor.encode(AbiConstructor.fromAbi(receiptVerifierAbi), {
       bytecode: bytecode.receiptVerifier,
       args: [membership as Address],
     }),
     salt,
   );
-  const jobBook = creationOf(
+  const jobBook = encodeCreation(
     AbiConstructor.encode(AbiConstructor.fromAbi(jobBookAbi), {
       bytecode: bytecode.jobBook,
       args: [verifier.address],

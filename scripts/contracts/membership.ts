@@ -5,9 +5,9 @@ import { z } from "zod";
 import { membershipAbi } from "../../node/src/chain/abi/membership.abi.ts";
 import { contractVersion } from "../../node/src/chain/contract/version.ts";
 import { answerAs, type Endpoint } from "../../node/src/chain/endpoints/rpc.ts";
-import { hexAnswer } from "./outbox.ts";
+import { fetchQuantity } from "./outbox.ts";
 
-export type Seat = {
+export type RegisteredNode = {
   readonly slot: number;
   readonly tokenId: bigint;
   /** Lower case. */
@@ -21,8 +21,8 @@ export type Seat = {
 export type Membership = {
   readonly mandate: number;
   /** Both are in ascending order of slots. */
-  readonly members: readonly Seat[];
-  readonly pending: readonly Seat[];
+  readonly members: readonly RegisteredNode[];
+  readonly pending: readonly RegisteredNode[];
 };
 
 /** The contract's `NodeStanding`, in its order. */
@@ -50,7 +50,7 @@ export type MembershipReader = {
   /** The number of tokens. Their ids count from 1. */
   tokenCount(): Promise<bigint>;
   token(id: bigint): Promise<Token>;
-  /** Ids of the tokens that the holder can lend, as nobody has them: the newest `countMax`, ascending. */
+  /** Ids of the holder's tokens that are not lent to any node: the newest `countMax`, in ascending order. */
   spareTokens(holder: string, countMax: number): Promise<readonly bigint[]>;
   /** The owner's address, in lower case. */
   owner(): Promise<string>;
@@ -71,15 +71,15 @@ const functions = {
 type ListedMember = ReturnType<typeof decodePending>[number];
 
 /** Tokens that are read at once: there may be thousands, and each takes a connection. */
-const atOnceMax = 32;
+const concurrentReadsMax = 32;
 
 const bytesSchema = z.templateLiteral(["0x", z.string().regex(/^[0-9a-f]*$/)]);
 
 export function membershipReader(rpc: Endpoint, contract: string): MembershipReader {
-  /** Fixes a block's number, so that several answers show one moment. */
-  const at = async () => Hex.fromNumber(await hexAnswer(rpc, "eth_blockNumber", []));
+  /** Pins a block number, so that several calls see the same state. */
+  const at = async () => Hex.fromNumber(await fetchQuantity(rpc, "eth_blockNumber", []));
   let version: Promise<number> | null = null;
-  const ask = async (data: string, block: string) => {
+  const callContract = async (data: string, block: string) => {
     version ??= contractVersion(rpc, contract).catch((error: unknown) => {
       version = null;
       throw error;
@@ -91,29 +91,29 @@ export function membershipReader(rpc: Endpoint, contract: string): MembershipRea
       "eth_call of the membership contract",
     );
   };
-  const asking =
-    (block: string): Ask =>
+  const callerAt =
+    (block: string): ContractCall =>
     (data) =>
-      ask(data, block);
+      callContract(data, block);
   return {
     async membership() {
       const block = await at();
       const [cluster, pending] = await Promise.all([
-        ask(AbiFunction.encodeData(functions.cluster), block),
-        ask(AbiFunction.encodeData(functions.pending), block),
+        callContract(AbiFunction.encodeData(functions.cluster), block),
+        callContract(AbiFunction.encodeData(functions.pending), block),
       ]);
       const { mandate, members } = AbiFunction.decodeResult(functions.cluster, cluster);
       return {
         mandate: Number(mandate),
-        members: members.map(seatOf),
-        pending: decodePending(pending).map(seatOf),
+        members: members.map(toRegisteredNode),
+        pending: decodePending(pending).map(toRegisteredNode),
       };
     },
     async node(wallet) {
       const [block, account] = [await at(), wallet as `0x${string}`];
       const [nodeOf, tokenFor] = await Promise.all([
-        ask(AbiFunction.encodeData(functions.nodeOf, [account]), block),
-        ask(AbiFunction.encodeData(functions.tokenFor, [account]), block),
+        callContract(AbiFunction.encodeData(functions.nodeOf, [account]), block),
+        callContract(AbiFunction.encodeData(functions.tokenFor, [account]), block),
       ]);
       const { standing } = AbiFunction.decodeResult(functions.nodeOf, nodeOf);
       return {
@@ -121,56 +121,65 @@ export function membershipReader(rpc: Endpoint, contract: string): MembershipRea
         tokenId: AbiFunction.decodeResult(functions.tokenFor, tokenFor),
       };
     },
-    tokenCount: async () => await countAt(asking(await at())),
-    token: async (id) => await tokenAt(id, asking(await at())),
+    tokenCount: async () => await readTokenCount(callerAt(await at())),
+    token: async (id) => await readToken(id, callerAt(await at())),
     async spareTokens(holder, countMax) {
-      const askNow = asking(await at());
-      // The contract itself searches all tokens. If the holder has none, this takes one answer instead of thousands.
+      const callAtBlock = callerAt(await at());
+      // The contract itself searches all tokens. If the holder has none, this takes one call instead of thousands.
       const data = AbiFunction.encodeData(functions.tokenFor, [holder as `0x${string}`]);
-      if (AbiFunction.decodeResult(functions.tokenFor, await askNow(data)) === 0n) return [];
+      if (AbiFunction.decodeResult(functions.tokenFor, await callAtBlock(data)) === 0n) return [];
       const found: bigint[] = [];
-      let left = Number(await countAt(askNow));
+      let left = Number(await readTokenCount(callAtBlock));
       while (left > 0 && found.length < countMax) {
-        const ids = Array.from({ length: Math.min(left, atOnceMax) }, (_, at) => BigInt(left - at));
-        const areSpare = await Promise.all(ids.map((id) => isSpareAt(id, holder, askNow)));
+        const ids = Array.from({ length: Math.min(left, concurrentReadsMax) }, (_, at) =>
+          BigInt(left - at),
+        );
+        const areSpare = await Promise.all(ids.map((id) => isSpareToken(id, holder, callAtBlock)));
         found.push(...ids.filter((_, at) => areSpare[at]));
         left -= ids.length;
       }
       return found.slice(0, countMax).reverse();
     },
     async owner() {
-      const answer = await ask(AbiFunction.encodeData(functions.owner), await at());
-      return AbiFunction.decodeResult(functions.owner, answer).toLowerCase();
+      const response = await callContract(AbiFunction.encodeData(functions.owner), await at());
+      return AbiFunction.decodeResult(functions.owner, response).toLowerCase();
     },
   };
 }
 
 /** Calls the contract, always at the same block. */
-type Ask = (data: `0x${string}`) => Promise<`0x${string}`>;
+type ContractCall = (data: `0x${string}`) => Promise<`0x${string}`>;
 
-async function countAt(ask: Ask): Promise<bigint> {
+async function readTokenCount(callContract: ContractCall): Promise<bigint> {
   const { totalMinted } = functions;
-  return AbiFunction.decodeResult(totalMinted, await ask(AbiFunction.encodeData(totalMinted)));
+  return AbiFunction.decodeResult(
+    totalMinted,
+    await callContract(AbiFunction.encodeData(totalMinted)),
+  );
 }
 
-async function isSpareAt(id: bigint, holder: string, ask: Ask): Promise<boolean> {
+async function isSpareToken(
+  id: bigint,
+  holder: string,
+  callContract: ContractCall,
+): Promise<boolean> {
   const { nodeWalletOf } = functions;
   const wallet = AbiFunction.decodeResult(
     nodeWalletOf,
-    await ask(AbiFunction.encodeData(nodeWalletOf, [id])),
+    await callContract(AbiFunction.encodeData(nodeWalletOf, [id])),
   );
   if (wallet.toLowerCase() !== holder) return false;
   // The wallet may only have borrowed the token.
-  const token = await tokenAt(id, ask);
+  const token = await readToken(id, callContract);
   return token.holder === holder && !token.revoked;
 }
 
-async function tokenAt(id: bigint, ask: Ask): Promise<Token> {
+async function readToken(id: bigint, callContract: ContractCall): Promise<Token> {
   const { ownerOf, nodeWalletOf, isRevoked } = functions;
   const [holder, wallet, revoked] = await Promise.all([
-    ask(AbiFunction.encodeData(ownerOf, [id])),
-    ask(AbiFunction.encodeData(nodeWalletOf, [id])),
-    ask(AbiFunction.encodeData(isRevoked, [id])),
+    callContract(AbiFunction.encodeData(ownerOf, [id])),
+    callContract(AbiFunction.encodeData(nodeWalletOf, [id])),
+    callContract(AbiFunction.encodeData(isRevoked, [id])),
   ]);
   return {
     id,
@@ -180,11 +189,11 @@ async function tokenAt(id: bigint, ask: Ask): Promise<Token> {
   };
 }
 
-function decodePending(answer: `0x${string}`) {
-  return AbiFunction.decodeResult(functions.pending, answer);
+function decodePending(response: `0x${string}`) {
+  return AbiFunction.decodeResult(functions.pending, response);
 }
 
-function seatOf(member: ListedMember): Seat {
+function toRegisteredNode(member: ListedMember): RegisteredNode {
   const { slot, tokenId, endpoint, departing, revoked } = member;
   return { slot, tokenId, wallet: member.wallet.toLowerCase(), endpoint, departing, revoked };
 }

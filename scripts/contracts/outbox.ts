@@ -33,7 +33,7 @@ export type Outbox = {
   settled(timeoutMs: number): Promise<void>;
 };
 
-type Sent = { readonly purpose: string; readonly hash: string };
+type SentTransaction = { readonly purpose: string; readonly hash: string };
 
 const accountsSchema = z.array(z.templateLiteral(["0x", z.string()]));
 const hashSchema = z.string();
@@ -50,33 +50,33 @@ export async function openOutbox(rpc: Endpoint, account?: string): Promise<Outbo
   if (from === undefined) {
     throw new Error("the chain has no unlocked account; expected a development chain like anvil");
   }
-  let nonce = Number(await hexAnswer(rpc, "eth_getTransactionCount", [from, "pending"]));
-  const sent: Sent[] = [];
+  let nonce = Number(await fetchQuantity(rpc, "eth_getTransactionCount", [from, "pending"]));
+  const sent: SentTransaction[] = [];
   return {
     from,
     async send(purpose, call) {
       const refuse = (error: Error): never => {
-        throw new Error(`cannot ${purpose}: ${refusalOf(error)}`, { cause: error });
+        throw new Error(`cannot ${purpose}: ${describeRpcError(error)}`, { cause: error });
       };
       const fields = { from, ...hexFields(call) };
       if (call.to !== undefined && call.gas === undefined) {
         await rpc.call("eth_call", [fields, "latest"]).catch(refuse);
       }
-      const taken = nonce++;
-      const transaction = { ...fields, nonce: Hex.fromNumber(taken) };
-      const answer = await rpc.call("eth_sendTransaction", [transaction]).catch(refuse);
-      sent.push({ purpose, hash: answerAs(hashSchema, answer, "eth_sendTransaction") });
-      return taken;
+      const usedNonce = nonce++;
+      const transaction = { ...fields, nonce: Hex.fromNumber(usedNonce) };
+      const response = await rpc.call("eth_sendTransaction", [transaction]).catch(refuse);
+      sent.push({ purpose, hash: answerAs(hashSchema, response, "eth_sendTransaction") });
+      return usedNonce;
     },
     async settled(timeoutMs) {
-      const until = performance.now() + timeoutMs;
-      for (const each of sent) await requireSuccess(rpc, each, until);
+      const deadlineMs = performance.now() + timeoutMs;
+      for (const each of sent) await requireSuccess(rpc, each, deadlineMs);
     },
   };
 }
 
 /** Calls any method that returns a quantity. */
-export async function hexAnswer(
+export async function fetchQuantity(
   rpc: Endpoint,
   method: string,
   params: readonly unknown[],
@@ -84,7 +84,7 @@ export async function hexAnswer(
   return BigInt(answerAs(hexNumber, await rpc.call(method, params), method));
 }
 
-function refusalOf(error: Error): string {
+function describeRpcError(error: Error): string {
   const reverted = error instanceof RpcRefusal && error.revertData !== null;
   return reverted ? `the contract refused: ${revertText(error.revertData ?? "0x")}` : error.message;
 }
@@ -98,13 +98,17 @@ function hexFields({ to, data, value, gas }: Call): Record<string, string> {
   };
 }
 
-async function requireSuccess(rpc: Endpoint, { purpose, hash }: Sent, until: number) {
+async function requireSuccess(
+  rpc: Endpoint,
+  { purpose, hash }: SentTransaction,
+  deadlineMs: number,
+) {
   for (;;) {
-    const answer = await rpc.call("eth_getTransactionReceipt", [hash]);
-    const receipt = answerAs(receiptSchema, answer, "eth_getTransactionReceipt");
+    const response = await rpc.call("eth_getTransactionReceipt", [hash]);
+    const receipt = answerAs(receiptSchema, response, "eth_getTransactionReceipt");
     if (receipt !== null && BigInt(receipt.status) === 1n) return;
     if (receipt !== null) throw new Error(`cannot ${purpose}: transaction ${hash} was reverted`);
-    if (performance.now() > until) {
+    if (performance.now() > deadlineMs) {
       throw new Error(`cannot ${purpose}: transaction ${hash} is not mined in time`);
     }
     await delay(pollMs);

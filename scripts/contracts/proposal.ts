@@ -1,4 +1,4 @@
-/** Calls that take a vote, because votes own the contract: how to propose them, and whether somebody did. */
+/** Owner-only calls on a contract that is owned by governance: how to propose them, and whether they were proposed. */
 import assert from "node:assert/strict";
 import * as AbiEvent from "ox/AbiEvent";
 import * as AbiFunction from "ox/AbiFunction";
@@ -9,20 +9,20 @@ import { membershipAbi } from "../../node/src/chain/abi/membership.abi.ts";
 import { workloadsAbi } from "../../node/src/chain/abi/workloads.abi.ts";
 import { answerAs, type Endpoint } from "../../node/src/chain/endpoints/rpc.ts";
 import { shellWord } from "../lib/shellWord.ts";
-import { formerMembershipAbi } from "./formerFunctions.ts";
-import { hexAnswer } from "./outbox.ts";
+import { legacyMembershipAbi } from "./formerFunctions.ts";
+import { fetchQuantity } from "./outbox.ts";
 
-export type OwnersCall = { readonly to: string; readonly data: `0x${string}` };
+export type OwnerCall = { readonly to: string; readonly data: `0x${string}` };
 
 /** Functions that only an owner calls. */
-const known = [...membershipAbi, ...formerMembershipAbi, ...workloadsAbi].filter(
+const ownerFunctions = [...membershipAbi, ...legacyMembershipAbi, ...workloadsAbi].filter(
   (item) => item.type === "function",
 );
 
 /** @param options the governance and the signer, with a space before */
-export function proposeCommand(calls: readonly OwnersCall[], options: string): string {
+export function formatProposeCommand(calls: readonly OwnerCall[], options: string): string {
   const named = calls.map(({ to, data }) => {
-    const words = callWords(data);
+    const words = formatCallArguments(data);
     assert(words !== null, `${to} has a function that begins with ${data.slice(0, 10)}`);
     return ` --call ${to} ${words}`;
   });
@@ -30,40 +30,41 @@ export function proposeCommand(calls: readonly OwnersCall[], options: string): s
 }
 
 /** A function's signature and its values, as `cast` and `--call` take them; null: no known contract has it. */
-export function callWords(data: `0x${string}`): string | null {
-  const called = known.find((item) => AbiFunction.getSelector(item) === data.slice(0, 10));
+export function formatCallArguments(data: `0x${string}`): string | null {
+  const called = ownerFunctions.find((item) => AbiFunction.getSelector(item) === data.slice(0, 10));
   if (called === undefined) return null;
   const values = called.inputs.length === 0 ? [] : [AbiFunction.decodeData(called, data)].flat();
   return [AbiItem.getSignature(called), ...values.map(String)].map(shellWord).join(" ");
 }
 
 const created = AbiEvent.fromAbi(clusterGovernorAbi, "ProposalCreated");
-const stateOf = AbiFunction.fromAbi(clusterGovernorAbi, "state");
+const stateFunction = AbiFunction.fromAbi(clusterGovernorAbi, "state");
 const hex = z.templateLiteral(["0x", z.string()]);
 const logsShape = z.array(z.object({ topics: z.tuple([hex], hex), data: hex }));
-/** In the governor's numbering: not open yet, open, carried, queued. */
-const goingOn = [0n, 1n, 4n, 5n];
+/** The governor's states Pending, Active, Succeeded and Queued. */
+const liveStates = [0n, 1n, 4n, 5n];
 
 /**
  * Only for development chains: others refuse a search from the first block on.
  *
  * @returns the id of a proposal for exactly this call that may still be executed; null: there is none
  */
-export async function proposalOf(
-  { to, data }: OwnersCall,
+export async function findProposal(
+  { to, data }: OwnerCall,
   governor: string,
   rpc: Endpoint,
 ): Promise<bigint | null> {
-  const wanted = { address: governor, topics: [AbiEvent.getSelector(created)], fromBlock: "0x0" };
-  const logs = answerAs(logsShape, await rpc.call("eth_getLogs", [wanted]), "eth_getLogs");
+  const filter = { address: governor, topics: [AbiEvent.getSelector(created)], fromBlock: "0x0" };
+  const logs = answerAs(logsShape, await rpc.call("eth_getLogs", [filter]), "eth_getLogs");
   for (const log of logs) {
     const { proposalId, targets, calldatas } = AbiEvent.decode(created, log);
-    const isIt = calldatas.some(
+    const matches = calldatas.some(
       (calldata, at) => calldata === data && targets[at]?.toLowerCase() === to,
     );
-    if (!isIt) continue;
-    const request = { to: governor, data: AbiFunction.encodeData(stateOf, [proposalId]) };
-    if (goingOn.includes(await hexAnswer(rpc, "eth_call", [request, "latest"]))) return proposalId;
+    if (!matches) continue;
+    const request = { to: governor, data: AbiFunction.encodeData(stateFunction, [proposalId]) };
+    if (liveStates.includes(await fetchQuantity(rpc, "eth_call", [request, "latest"])))
+      return proposalId;
   }
   return null;
 }

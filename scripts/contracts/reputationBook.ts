@@ -1,10 +1,10 @@
-/** The contract that tells others how a cluster's workers did. */
+/** The contract that publishes the reputations of a cluster's workers. */
 import * as AbiConstructor from "ox/AbiConstructor";
 import * as Hex from "ox/Hex";
 import { reputationBookAbi } from "../../node/src/chain/abi/reputationBook.abi.ts";
 import type { Endpoint } from "../../node/src/chain/endpoints/rpc.ts";
-import { type Build, buildFoundAt } from "./builds/build.ts";
-import { type Creation, creationOf } from "./factory.ts";
+import { type Build, findDeployedBuild } from "./builds/build.ts";
+import { type Creation, encodeCreation } from "./factory.ts";
 
 export type ReputationBookTerms = {
   readonly chainId: number;
@@ -19,12 +19,12 @@ export async function findReputationBook(
   rpc: Endpoint,
   terms: ReputationBookTerms,
 ): Promise<Creation> {
-  const createdBy = (build: Build) => reputationBookOf(terms, build);
-  return createdBy(await buildFoundAt(rpc, createdBy));
+  const createdBy = (build: Build) => reputationBookCreation(terms, build);
+  return createdBy(await findDeployedBuild(rpc, createdBy));
 }
 
 /** Each chain needs its own: nodes store their progress by the contract's address. */
-export function reputationBookOf(
+export function reputationBookCreation(
   { chainId, owner, writer }: ReputationBookTerms,
   build: Build,
 ): Creation {
@@ -32,5 +32,5 @@ export function reputationBookOf(
     bytecode: build.bytecode.reputationBook,
     args: [owner as Hex.Hex, writer as Hex.Hex],
   });
-  return creationOf(bytecode, Hex.fromNumber(chainId, { size: 32 }));
+  return encodeCreation(bytecode, Hex.fromNumber(chainId, { size: 32 }));
 }

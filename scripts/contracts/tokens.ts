@@ -24,13 +24,13 @@ export type Loan = {
 };
 
 /** The call that the contract's owner makes. */
-export function mintingFor(holder: string, name: string): `0x${string}` {
+export function encodeMint(holder: string, name: string): `0x${string}` {
   return AbiFunction.encodeData(functions.mintNodeAccess, [holder as `0x${string}`, name]);
 }
 
 /** Mints a token for the operator. It can be lent before it is mined: nonces keep the order, and so the ids. */
 export async function mint(outbox: Outbox, contract: string, name: string): Promise<void> {
-  const data = mintingFor(outbox.from, name);
+  const data = encodeMint(outbox.from, name);
   await outbox.send(`mint ${name}'s token`, { to: contract, gas: callGas, data });
 }
 
@@ -50,11 +50,11 @@ export async function retire(outbox: Outbox, contract: string, tokenId: bigint):
 }
 
 /** The call that the token's holder makes, once no node is registered with it. */
-export function takingBack(tokenId: bigint): `0x${string}` {
+export function encodeTakeBack(tokenId: bigint): `0x${string}` {
   return AbiFunction.encodeData(functions.assign, [tokenId, noWallet]);
 }
 
 /** Takes back a lent token: a node that has left cannot register with it again. */
 export async function takeBack(outbox: Outbox, contract: string, tokenId: bigint): Promise<void> {
-  await outbox.send(`take back token ${tokenId}`, { to: contract, data: takingBack(tokenId) });
+  await outbox.send(`take back token ${tokenId}`, { to: contract, data: encodeTakeBack(tokenId) });
 }

@@ -11,7 +11,7 @@ export const newestVersion = 2;
  * @returns 1 for the released contracts, which have no such function
  * @throws Error if the contract is newer than this program; ChainError, RpcRefusal
  */
-export async function versionOf(rpc: Endpoint, address: string, name: string): Promise<number> {
+export async function readVersion(rpc: Endpoint, address: string, name: string): Promise<number> {
   // All contracts declare the function alike.
   const contract = { address: address as `0x${string}`, abi: jobBookAbi };
   const read = viemAt(rpc).readContract({ ...contract, functionName: "VERSION" });

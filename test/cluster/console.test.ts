@@ -8,8 +8,8 @@ import { afterAll, afterEach, beforeAll, beforeEach, expect, test, vi } from "vi
 import { rpcEndpoint } from "../../node/src/chain/endpoints/rpc.ts";
 import { main as governance } from "../../scripts/commands/governance/main.ts";
 import { developer } from "../../scripts/contracts/deploymentBook.ts";
-import { developmentGovernanceOf } from "../../scripts/contracts/governance.ts";
-import { jobAddressesOf } from "../../scripts/contracts/jobBook.ts";
+import { developmentGovernanceCreation } from "../../scripts/contracts/governance.ts";
+import { computeJobAddresses } from "../../scripts/contracts/jobBook.ts";
 import type { Cluster } from "../../scripts/local/handle.ts";
 import { startCluster } from "../../scripts/local/launch.ts";
 import { type OpenLevers, openLevers } from "../../scripts/local/network/levers.ts";
@@ -247,7 +247,7 @@ test("a job is followed from its funding to the proof that pays for it", async (
   await page.getByText("npm run demo -- work").waitFor();
   await page.evaluate("globalThis.isSame = true");
   const { contract, chainId } = cluster.deployment;
-  const { jobBook } = jobAddressesOf(contract);
+  const { jobBook } = computeJobAddresses(contract);
   const market = marketAt({ chainId, contract, url: url(1), rpcUrl: cluster.rpcUrl, jobBook });
   const [creator, worker] = [`0x${"c1".repeat(32)}`, `0x${"a1".repeat(32)}`];
   const job = {
@@ -291,7 +291,7 @@ test("a job is followed from its funding to the proof that pays for it", async (
 test("a vote is cast by the browser's wallet, and counted", async () => {
   const page = await browser.newPage({ viewport: { width: 1_200, height: 800 } });
   const { contract } = cluster.deployment;
-  const { address } = developmentGovernanceOf(contract);
+  const { address } = developmentGovernanceCreation(contract);
   const rpc = rpcEndpoint(cluster.rpcUrl, 0, patienceMs);
   const chain = ["--rpc", cluster.rpcUrl];
   await page.goto(`${url(0)}/#governance`);

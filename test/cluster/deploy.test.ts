@@ -8,7 +8,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { get } from "../../scripts/lib/get.ts";
-import { recordMadeUp } from "../../scripts/operations/deploy/rehearse.ts";
+import { recordPlaceholderRelease } from "../../scripts/operations/deploy/rehearse.ts";
 import { composeHashOf } from "../../scripts/operations/release/composeHash.ts";
 import { type Anvil, startAnvil } from "../support/anvil.ts";
 import { attempt } from "../support/commandLine.ts";
@@ -36,7 +36,7 @@ beforeAll(async () => {
     deployKms(anvil),
     importKeystore(folder),
     startSimulator({ instances: 0, pccs: true }),
-    recordMadeUp(folder, "1.0.0"),
+    recordPlaceholderRelease(folder, "1.0.0"),
   ]);
 });
 

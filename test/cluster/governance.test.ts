@@ -3,8 +3,8 @@ import { rpcEndpoint } from "../../node/src/chain/endpoints/rpc.ts";
 import { main as governanceCommand } from "../../scripts/commands/governance/main.ts";
 import { developer } from "../../scripts/contracts/deploymentBook.ts";
 import { factory } from "../../scripts/contracts/factory.ts";
-import { governanceOf, pace } from "../../scripts/contracts/governance.ts";
-import { jobAddressesOf } from "../../scripts/contracts/jobBook.ts";
+import { governanceCreations, pace } from "../../scripts/contracts/governance.ts";
+import { computeJobAddresses } from "../../scripts/contracts/jobBook.ts";
 import { openOutbox } from "../../scripts/contracts/outbox.ts";
 import { freePlace, runScript, startArgs } from "../scripts/commands/start/command.ts";
 import { startAnvil } from "../support/anvil.ts";
@@ -67,7 +67,7 @@ test("members follow no governance of another chain, and another one only in pla
 
   const outbox = await openOutbox(rpcEndpoint(rpcUrl, 0, patienceMs), developer);
   const founder = `0x${"f0".repeat(20)}`;
-  const [token, other] = governanceOf(contract, founder, pace);
+  const [token, other] = governanceCreations(contract, founder, pace);
   for (const { data } of [token, other]) {
     await outbox.send("create it", { to: factory, data });
     await outbox.settled(patienceMs);
@@ -142,7 +142,7 @@ test("a node joins a cluster whose contract votes own by the proposal that `join
   };
   const fee = [
     "--call",
-    jobAddressesOf(contract).jobBook,
+    computeJobAddresses(contract).jobBook,
     "setFee(uint16,address)",
     "100",
     staking,

@@ -12,7 +12,7 @@ import { wordOnKey } from "../../node/src/services/sealedEnv.ts";
 import { sortedJson } from "../../node/src/services/typedCall.ts";
 import { walletOf } from "../../node/src/tee/own/wallet.ts";
 import { main as doctor } from "../../scripts/commands/doctor/main.ts";
-import { jobAddressesOf } from "../../scripts/contracts/jobBook.ts";
+import { computeJobAddresses } from "../../scripts/contracts/jobBook.ts";
 import { accountOf, endow } from "../../scripts/operations/jobs/account.ts";
 import { bookEvents, fund } from "../../scripts/operations/jobs/book.ts";
 import { callOff } from "../../scripts/operations/jobs/cancel.ts";
@@ -252,7 +252,7 @@ async function openScene() {
   const [ann, bob, creator] = [await open("a1"), await open("b0"), await open("c1")];
   const rpc = rpcEndpoint(cluster.rpcUrl, 0, patienceMs);
   const account = accountOf(`0x${"c1".repeat(32)}`, rpc);
-  const { jobBook: book } = jobAddressesOf(creator.contract);
+  const { jobBook: book } = computeJobAddresses(creator.contract);
   await endow(account, rpc);
   const source = { address: book, events: bookEvents, startBlock: 0 };
   await creator.ask("PUT /api/v1/events/sources/:name", {

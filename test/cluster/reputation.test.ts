@@ -8,7 +8,7 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import { jobBookAbi } from "../../node/src/chain/abi/jobBook.abi.ts";
 import { reputationBookAbi } from "../../node/src/chain/abi/reputationBook.abi.ts";
 import { rpcEndpoint } from "../../node/src/chain/endpoints/rpc.ts";
-import { jobAddressesOf } from "../../scripts/contracts/jobBook.ts";
+import { computeJobAddresses } from "../../scripts/contracts/jobBook.ts";
 import { accountOf, endow } from "../../scripts/operations/jobs/account.ts";
 import { bookEvents } from "../../scripts/operations/jobs/book.ts";
 import { type Created, createReputationBook } from "../../scripts/operations/jobs/reputation.ts";
@@ -44,7 +44,7 @@ const shown = ({ address }: Market) =>
 
 test("a worker that registers on the chain is known to the cluster, and present once it is heard", async () => {
   const rpc = rpcEndpoint(cluster.rpcUrl, 0, patienceMs);
-  const { jobBook } = jobAddressesOf(ann.contract);
+  const { jobBook } = computeJobAddresses(ann.contract);
   const source = { address: jobBook, events: bookEvents, startBlock: 0 };
   const params = { name: "jobbook" };
   await creator.ask("PUT /api/v1/events/sources/:name", { params, body: source });

@@ -4,10 +4,10 @@ import { exitCodes, type Result } from "../../lib/command.ts";
 import { stopRequested } from "../../lib/stopRequested.ts";
 import { say } from "../../lib/terminal.ts";
 import { withBudget } from "../../operations/adapter/budget.ts";
-import { keepLeases } from "../../operations/adapter/leases.ts";
-import { paymentsBy, sayHalfPosted } from "../../operations/adapter/payments.ts";
+import { createLeaseRenewer } from "../../operations/adapter/leases.ts";
+import { createPayments, reportHalfPostedJobs } from "../../operations/adapter/payments.ts";
 import { createServer } from "../../operations/adapter/server.ts";
-import { writesOf } from "../../operations/adapter/writes.ts";
+import { createWriteHandlers } from "../../operations/adapter/writes.ts";
 import { listen } from "../../operations/connect/tunnel.ts";
 import { openJobs } from "../../operations/jobs/open.ts";
 import { settleEarnings } from "../../operations/worker/earnings.ts";
@@ -27,17 +27,17 @@ export async function openAdapter(options: AdapterOptions, say: (sentence: strin
   const [stopping, ending] = [new AbortController(), new AbortController()];
   const account = withBudget(opened.account, options.budget ?? 0n, stopping.signal);
   const parts = { ...opened, account };
-  const payments = paymentsBy(account, say);
-  const leases = keepLeases(parts.market, say, ending.signal);
+  const payments = createPayments(account, say);
+  const leases = createLeaseRenewer(parts.market, say, ending.signal);
   const server = createServer({
     ...options,
     members: await findMembers(options),
     address: parts.market.address,
-    writes: writesOf({ parts, program: options, leases, payments, say }),
+    writes: createWriteHandlers({ parts, program: options, leases, payments, say }),
     onPoll: leases.showPresence,
     ending: ending.signal,
   });
-  await sayHalfPosted(parts.market, say);
+  await reportHalfPostedJobs(parts.market, say);
   await listen(server, options.port);
   const settling = settleEarnings({ ...parts, say }, ending.signal);
   return {

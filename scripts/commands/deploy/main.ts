@@ -10,15 +10,15 @@ import { reasonOf } from "../../lib/failure.ts";
 import { patientEndpoint } from "../../lib/patientEndpoint.ts";
 import { complain, say } from "../../lib/terminal.ts";
 import { viemAt } from "../../lib/viem.ts";
-import { carryOut, stepsFor } from "../../operations/deploy/carryOut.ts";
+import { filterSendable, sendSteps } from "../../operations/deploy/carryOut.ts";
 import { confirm } from "../../operations/deploy/confirm.ts";
-import { locate } from "../../operations/deploy/contracts.ts";
+import { locateContracts } from "../../operations/deploy/contracts.ts";
 import { type Address, fileNames, writeDeployment } from "../../operations/deploy/deployment.ts";
 import { writeFiles } from "../../operations/deploy/files.ts";
-import { type App, appOf, awaitFinality, kmsViewOf } from "../../operations/deploy/finality.ts";
-import { costMaxOf, gasFor, requireBearable } from "../../operations/deploy/gas.ts";
+import { type App, awaitFinality, readKmsView, toApp } from "../../operations/deploy/finality.ts";
+import { requireAffordable, transactionCostMax, walletGas } from "../../operations/deploy/gas.ts";
 import { hasPhalaKms } from "../../operations/deploy/hosts.ts";
-import { planOf } from "../../operations/deploy/plan.ts";
+import { planDeployment } from "../../operations/deploy/plan.ts";
 import { readChain } from "../../operations/deploy/readChain.ts";
 import { rehearse } from "../../operations/deploy/rehearse.ts";
 import {
@@ -70,10 +70,10 @@ async function deploy(options: DeployOptions): Promise<Result> {
   const signer = await openSigner(options, { rpc, priceMax: price });
   const decided = await resolveOptions(rpc, options, signer?.address ?? null);
   const { appCompose, isDeployed, unknown } = decided;
-  const deployment = await locate(rpc, decided.deployment);
+  const deployment = await locateContracts(rpc, decided.deployment);
   const settled = { ...decided, deployment };
 
-  requireBearable(price, deployment.values);
+  requireAffordable(price, deployment.values);
   const funds = options.fund ?? fundsFor(deployment.values, gasPrice);
   const composeHashes = [appCompose.hash, ...options.composeHash];
   const wanted = { deployment, composeHashes, prune, despiteSilence, funds };
@@ -82,7 +82,7 @@ async function deploy(options: DeployOptions): Promise<Result> {
   if (options.owner !== undefined && options.owner !== owner) {
     throw new UsageError(`the contract is there already, and its owner is ${owner}, not --owner`);
   }
-  const { steps, refusals, later, ...planned } = planOf(wanted, found);
+  const { steps, refusals, later, ...planned } = planDeployment(wanted, found);
   const silent = Object.keys(deployment.instances).map((name) => `${name}: ${unknown[name]}`);
   const problems = [...planned.problems, ...silent];
   const { contract, devices } = deployment;
@@ -114,7 +114,7 @@ async function deploy(options: DeployOptions): Promise<Result> {
     return { exitCode: ending, document: plan, text: [shown, ...later, ...more].join("\n") };
   }
   say(shown);
-  const own = stepsFor(steps, signer);
+  const own = filterSendable(steps, signer);
   if (own.length > 0 && !options.yes) {
     const question = `Send ${own.length} of these ${steps.length}, for at most ${etherText(sumOf(own, price))}?`;
     const text = "Nothing was sent.";
@@ -123,11 +123,11 @@ async function deploy(options: DeployOptions): Promise<Result> {
 
   // Written before anything is sent: after an interruption, this file leads back to the contract.
   await noteDown(dir, settled);
-  const app = appOf(deployment, contract, composeHashes);
+  const app = toApp(deployment, contract, composeHashes);
   // The blocks of a development chain become final only if somebody mines more.
   const waits = options.wait ?? (hasPhalaKms(deployment.chainId) && options.unlocked === undefined);
-  const viewBefore = waits ? await kmsViewOf(rpc, app, "latest") : null;
-  const left = [...(await carryOut(rpc, others, { signer, tell: say })), ...forVotes];
+  const viewBefore = waits ? await readKmsView(rpc, app, "latest") : null;
+  const left = [...(await sendSteps(rpc, others, { signer, tell: say })), ...forVotes];
   const isThere = isDeployed || signer !== null;
   // It is created once: even if an endpoint does not show it one day, it must not be created again.
   if (isThere) await writeDeployment(dir, { ...deployment, creation: undefined });
@@ -149,9 +149,9 @@ async function deploy(options: DeployOptions): Promise<Result> {
 
 /** Waits for what this run has changed, and for earlier changes unless the endpoint shows that they are final. */
 async function becomesFinal(rpc: Endpoint, app: App, viewBefore: string | null): Promise<boolean> {
-  const view = await kmsViewOf(rpc, app, "latest");
+  const view = await readKmsView(rpc, app, "latest");
   if (view === viewBefore) {
-    const final = await kmsViewOf(rpc, app, "finalized").catch((error: unknown) => {
+    const final = await readKmsView(rpc, app, "finalized").catch((error: unknown) => {
       say(`${rpc.name} cannot tell whether earlier changes are final: ${reasonOf(error)}`);
     });
     if (final === view) return true;
@@ -187,8 +187,8 @@ async function noteDown(
 /** Wei for each node's wallet. More than a node may bid for a transaction is up to the user. */
 function fundsFor(values: ClusterValues, gasPrice: bigint): bigint {
   const { ANCHOR_EVERY_MS = "" } = values;
-  const enough = gasPrice * gasFor(fundedDays, Number(ANCHOR_EVERY_MS) || null);
-  const most = costMaxOf(values);
+  const enough = gasPrice * walletGas(fundedDays, Number(ANCHOR_EVERY_MS) || null);
+  const most = transactionCostMax(values);
   if (enough <= most) return enough;
   const [given, wanted] = [etherText(most), etherText(enough)];
   complain(

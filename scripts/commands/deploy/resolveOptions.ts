@@ -6,13 +6,13 @@ import { UsageError } from "../../lib/command.ts";
 import { viemAt } from "../../lib/viem.ts";
 import { hasCode } from "../../operations/deploy/carryOut.ts";
 import { chooseDeployment, union } from "../../operations/deploy/chooseDeployment.ts";
-import { creationOf } from "../../operations/deploy/creation.ts";
+import { encodeMembershipCreation } from "../../operations/deploy/creation.ts";
 import {
   type Address,
   type Deployment,
   readDeployment,
 } from "../../operations/deploy/deployment.ts";
-import { type AppCompose, appComposeFor } from "../../operations/deploy/files.ts";
+import { type AppCompose, buildAppCompose } from "../../operations/deploy/files.ts";
 import { kmsReader } from "../../operations/deploy/kms.ts";
 import { registeredMembers } from "../../operations/deploy/running.ts";
 import { findWallets } from "../../operations/deploy/wallets.ts";
@@ -51,7 +51,7 @@ export async function resolveOptions(
   const wanted = { ...recorded.instances, ...member };
   const { members, unknown } = await findWallets(dir, recorded, wanted);
   const silent = Object.entries(wanted).filter(([name]) => name in unknown);
-  const appCompose = await appComposeFor(record, recorded);
+  const appCompose = await buildAppCompose(record, recorded);
   const deployment = {
     ...recorded,
     members,
@@ -95,7 +95,7 @@ async function placeOf(
   }
   const made = { salt: creation?.salt ?? Hex.random(32), owner };
   const [kmsRoot, genesisSize] = [await kmsReader(rpc, kms).root(), Object.keys(members).length];
-  const next = creationOf({ ...made, kmsRoot, genesisSize }).contract;
+  const next = encodeMembershipCreation({ ...made, kmsRoot, genesisSize }).contract;
   return { contract: next, creation: made, isDeployed: false };
 }
 

@@ -8,7 +8,7 @@ import { reasonOf } from "../../lib/failure.ts";
 import { patient } from "../../lib/patientEndpoint.ts";
 import { complain } from "../../lib/terminal.ts";
 import { type Address, type Bytes32, fileNames } from "../../operations/deploy/deployment.ts";
-import { appOf, awaitFinality } from "../../operations/deploy/finality.ts";
+import { awaitFinality, toApp } from "../../operations/deploy/finality.ts";
 import { hasPhalaKms } from "../../operations/deploy/hosts.ts";
 import { lookAtChain } from "../../operations/doctor/chain.ts";
 import { checkCompose } from "../../operations/doctor/compose.ts";
@@ -67,7 +67,7 @@ async function examine(
   const composeHash = deployment === null ? null : await composeHashIn(dir);
   const rpc = patient(await firstThatAnswers(endpoints), timeoutMs);
   const isInCvm = deployment === null;
-  const app = deployment && appOf(deployment, contract, composeHash === null ? [] : [composeHash]);
+  const app = deployment && toApp(deployment, contract, composeHash === null ? [] : [composeHash]);
   const needsFinality = wait || (!isInCvm && hasPhalaKms(deployment.chainId));
   if (wait && app !== null) {
     const problem = await awaitFinality(rpc, app, { tell: complain }).catch(reasonOf);

@@ -9,8 +9,8 @@ import {
 import { jobBookAbi } from "../../../node/src/chain/abi/jobBook.abi.ts";
 import { membershipAbi } from "../../../node/src/chain/abi/membership.abi.ts";
 import { printable } from "../../../node/src/runtime/lib/printable.ts";
-import { formerMembershipAbi } from "../../contracts/formerFunctions.ts";
-import { governanceParts } from "../../contracts/governance.ts";
+import { legacyMembershipAbi } from "../../contracts/formerFunctions.ts";
+import { readGovernanceAddresses } from "../../contracts/governance.ts";
 import { columns } from "../../lib/columns.ts";
 import { exitCodes, type Result } from "../../lib/command.ts";
 import { etherText } from "../../operations/deploy/report.ts";
@@ -47,7 +47,7 @@ const views = {
 /** The functions that proposals mostly call. */
 const callable = [
   ...[...clusterParamsAbi, ...clusterStakingAbi, ...clusterGovernorAbi],
-  ...[...membershipAbi, ...formerMembershipAbi, ...jobBookAbi],
+  ...[...membershipAbi, ...legacyMembershipAbi, ...jobBookAbi],
 ].filter((item) => item.type === "function");
 /** Digits of an id in a list: nearly always enough to be unique. */
 const idDigits = 12;
@@ -59,7 +59,7 @@ export async function look(
 ): Promise<Result> {
   const { rpc, address } = await placeOf(where, governance);
   if (where.rpc === undefined) await mine(rpc);
-  const at = { rpc, parts: await governanceParts(rpc, address) };
+  const at = { rpc, parts: await readGovernanceAddresses(rpc, address) };
   if (look.kind === "list") return await list(at);
   const { what } = look;
   if (what.startsWith("0x")) return await showAccount(what as Address, at);

@@ -2,7 +2,7 @@
 import { deploymentBookAbi } from "../../../node/src/chain/abi/deploymentBook.abi.ts";
 import { rpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { findDevelopmentBook } from "../../contracts/deploymentBook.ts";
-import { findDevelopmentGovernance, governanceParts } from "../../contracts/governance.ts";
+import { findDevelopmentGovernance, readGovernanceAddresses } from "../../contracts/governance.ts";
 import { type Answer, get, put } from "../../lib/get.ts";
 import { becomes } from "../../lib/wait.ts";
 import { bookSource, sourceOf, sources } from "../../operations/governance/sources.ts";
@@ -37,7 +37,7 @@ export async function followGovernance(
   }
 
   const rpc = rpcEndpoint(rpcUrl, 0, answerMsMax);
-  const parts = await governanceParts(rpc, await findDevelopmentGovernance(rpc, contract));
+  const parts = await readGovernanceAddresses(rpc, await findDevelopmentGovernance(rpc, contract));
   const follow = async (name: string, source: object) => {
     const { status, text } = await onceAvailable(() => put(urlOf(name), source, answerMsMax));
     if (status === unauthorized) throw new Error("permissions are on, and it takes a --token");

@@ -9,7 +9,7 @@ import * as Hex from "ox/Hex";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { followed } from "../../../node/src/services/governance/parameters.ts";
 import { deploymentBookBytecode } from "../deploymentBook.bytecode.ts";
-import { type Creation, missingOf } from "../factory.ts";
+import { type Creation, findMissingContracts } from "../factory.ts";
 import { clusterGovernanceBytecode, clusterTokenBytecode } from "../governance.bytecode.ts";
 import { jobBookBytecode } from "../jobBook.bytecode.ts";
 import { receiptVerifierBytecode } from "../receiptVerifier.ts";
@@ -25,7 +25,7 @@ type Contract =
   | "clusterGovernance";
 
 /** In seconds. */
-export type Pace = {
+export type VoteTiming = {
   readonly votingDelay: number;
   readonly votingPeriod: number;
   /** Time from a successful vote until its decision takes effect. */
@@ -42,9 +42,9 @@ type Settings = {
     readonly supply: number;
     readonly proposalThreshold: number;
     readonly quorumPercent: number;
-    readonly pace: Pace;
-    /** For people who try it on a development chain. */
-    readonly developmentPace: Pace;
+    readonly pace: VoteTiming;
+    /** Shorter times for development chains. */
+    readonly developmentPace: VoteTiming;
   };
 };
 
@@ -76,20 +76,20 @@ export const currentBuild: Build = {
 };
 
 /** Releases whose contracts differ from those of the release before, oldest first. Their files are named for their commits. */
-const released: readonly Kept[] = [e48c7c7e];
+const released: readonly PackedBuild[] = [e48c7c7e];
 
 /**
  * @param creationOf returns a contract as a build creates it
  * @returns the first build by which the contract was created here; the current one if it does not exist yet
  * @throws ChainError, RpcRefusal
  */
-export async function buildFoundAt(
+export async function findDeployedBuild(
   rpc: Endpoint,
   creationOf: (build: Build) => Creation,
 ): Promise<Build> {
   const builds = [...releasedBuilds(), currentBuild];
   const created = builds.map(creationOf);
-  const missing = await missingOf(rpc, created);
+  const missing = await findMissingContracts(rpc, created);
   return builds.find((_, at) => !missing.includes(created[at] as Creation)) ?? currentBuild;
 }
 
@@ -98,20 +98,20 @@ export function releasedBuilds(): readonly Build[] {
   return released.map(unpack);
 }
 
-type Kept = Settings & { readonly bytecode: Readonly<Record<Contract, string>> };
+type PackedBuild = Settings & { readonly bytecode: Readonly<Record<Contract, string>> };
 
-function unpack({ bytecode, ...settings }: Kept): Build {
-  const codeOf = (contract: Contract) =>
+function unpack({ bytecode, ...settings }: PackedBuild): Build {
+  const inflateCode = (contract: Contract) =>
     Hex.fromBytes(inflateRawSync(Buffer.from(bytecode[contract], "base64")));
   return {
     ...settings,
     bytecode: {
-      receiptVerifier: codeOf("receiptVerifier"),
-      jobBook: codeOf("jobBook"),
-      deploymentBook: codeOf("deploymentBook"),
-      reputationBook: codeOf("reputationBook"),
-      clusterToken: codeOf("clusterToken"),
-      clusterGovernance: codeOf("clusterGovernance"),
+      receiptVerifier: inflateCode("receiptVerifier"),
+      jobBook: inflateCode("jobBook"),
+      deploymentBook: inflateCode("deploymentBook"),
+      reputationBook: inflateCode("reputationBook"),
+      clusterToken: inflateCode("clusterToken"),
+      clusterGovernance: inflateCode("clusterGovernance"),
     },
   };
 }

@@ -13,20 +13,20 @@ import { membershipAbi } from "../../../node/src/chain/abi/membership.abi.ts";
 import { type Endpoint, rpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { type AgentAddress, type Candidate, readCandidates } from "../../contracts/candidates.ts";
 import { findDevelopmentBook } from "../../contracts/deploymentBook.ts";
-import { factory, missingOf } from "../../contracts/factory.ts";
+import { factory, findMissingContracts } from "../../contracts/factory.ts";
 import {
-  developmentGovernanceOf,
+  computeTimelockAddress,
+  developmentGovernanceCreation,
   findDevelopmentContracts,
-  timelockOf,
 } from "../../contracts/governance.ts";
-import { missingJobContracts } from "../../contracts/jobBook.ts";
+import { findMissingJobContracts } from "../../contracts/jobBook.ts";
 import {
   type MembershipReader,
   membershipReader,
   type NodeOnChain,
 } from "../../contracts/membership.ts";
 import { membershipCreation } from "../../contracts/membershipCreation.ts";
-import { hexAnswer, type Outbox, openOutbox } from "../../contracts/outbox.ts";
+import { fetchQuantity, type Outbox, openOutbox } from "../../contracts/outbox.ts";
 import { callGas, lend, mint } from "../../contracts/tokens.ts";
 import { chooseSpareTokens } from "./spareTokens.ts";
 
@@ -93,7 +93,7 @@ export async function setUp(request: SetUpRequest): Promise<Deployment> {
   const rpc = rpcEndpoint(rpcUrl, 0, callTimeoutMs);
   const [candidates, chainId] = await Promise.all([
     readCandidates(agents, timeoutMs),
-    hexAnswer(rpc, "eth_chainId", []),
+    fetchQuantity(rpc, "eth_chainId", []),
   ]);
   const first = requireOneApp(candidates);
   const outbox = await openOutbox(rpc);
@@ -105,14 +105,14 @@ export async function setUp(request: SetUpRequest): Promise<Deployment> {
   const nodes = await Promise.all(candidates.map((candidate) => look(reader, candidate)));
   await grantTokens(rpc, outbox, address, nodes, reader);
   for (const node of nodes) await fund(rpc, outbox, node);
-  for (const { kind, data } of await missingJobContracts(rpc, address)) {
+  for (const { kind, data } of await findMissingJobContracts(rpc, address)) {
     await outbox.send(`deploy the ${kind}`, { to: factory, data });
   }
   const others = [
     await findDevelopmentBook(rpc, address),
     ...(await findDevelopmentContracts(rpc, address)),
   ];
-  for (const { address: target, data } of await missingOf(rpc, others)) {
+  for (const { address: target, data } of await findMissingContracts(rpc, others)) {
     // The gas is given because an estimate for the governance would need its token to be mined.
     await outbox.send(`deploy ${target}`, { to: factory, data, gas: creationGas });
   }
@@ -191,7 +191,7 @@ async function configure(outbox: Outbox, address: string, app: Candidate): Promi
     data: AbiFunction.encodeData(setAllowAnyDevice, [true]),
   });
   // The operator owns the contract until a vote accepts it.
-  const timelock = timelockOf(developmentGovernanceOf(address).address);
+  const timelock = computeTimelockAddress(developmentGovernanceCreation(address).address);
   await outbox.send("offer the contract to the votes", {
     to: address,
     gas: callGas,
@@ -225,7 +225,7 @@ async function grantTokens(
 
 async function fund(rpc: Endpoint, outbox: Outbox, node: SetUpNode): Promise<void> {
   const { name, wallet } = node;
-  const balance = await hexAnswer(rpc, "eth_getBalance", [wallet, "latest"]);
+  const balance = await fetchQuantity(rpc, "eth_getBalance", [wallet, "latest"]);
   if (balance >= fundsMin) return;
   await outbox.send(`fund ${name}'s wallet`, { to: wallet, value: funds, gas: transferGas });
 }

@@ -5,7 +5,7 @@
 import { tokenNameFinder } from "../../../node/src/chain/contract/tokenNames.ts";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { membershipReader } from "../../contracts/membership.ts";
-import { hexAnswer } from "../../contracts/outbox.ts";
+import { fetchQuantity } from "../../contracts/outbox.ts";
 
 export type SpareTokenRequest = {
   readonly rpc: Endpoint;
@@ -52,7 +52,7 @@ async function readNames(
   const find = tokenNameFinder(rpc, contract, searchLimits);
   await find({
     tokenIds,
-    newestBlock: await hexAnswer(rpc, "eth_blockNumber", []),
+    newestBlock: await fetchQuantity(rpc, "eth_blockNumber", []),
     onName: (tokenId, name) => names.set(tokenId, name),
     signal: AbortSignal.timeout(searchMsMax),
   });

@@ -1,14 +1,18 @@
 /** Checks that there is a token for the next node. If votes own the contract, they have to mint it before. */
 import { rpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import {
+  computeTimelockAddress,
   findDevelopmentGovernance,
-  governanceParts,
-  timelockOf,
+  readGovernanceAddresses,
 } from "../../contracts/governance.ts";
 import { membershipReader } from "../../contracts/membership.ts";
 import { openOutbox } from "../../contracts/outbox.ts";
-import { callWords, proposalOf, proposeCommand } from "../../contracts/proposal.ts";
-import { mintingFor } from "../../contracts/tokens.ts";
+import {
+  findProposal,
+  formatCallArguments,
+  formatProposeCommand,
+} from "../../contracts/proposal.ts";
+import { encodeMint } from "../../contracts/tokens.ts";
 import { ChangeError } from "../../lib/failure.ts";
 import type { Context } from "../context.ts";
 import { nodeName, rpcUrlOf } from "../node.ts";
@@ -27,21 +31,21 @@ export async function requireToken({ record, layout }: Context): Promise<void> {
   if (owner === operator || (await reader.spareTokens(operator, 1)).length > 0) return;
 
   const name = nodeName(lastNumber + 1);
-  const data = mintingFor(operator, name);
+  const data = encodeMint(operator, name);
   const governance = await findDevelopmentGovernance(rpc, contract);
-  if (owner !== timelockOf(governance)) {
+  if (owner !== computeTimelockAddress(governance)) {
     throw new ChangeError(
       `${name} needs a token, which only the contract's owner can mint, ${owner}: ` +
-        `expected it to call ${contract} ${callWords(data)}`,
+        `expected it to call ${contract} ${formatCallArguments(data)}`,
     );
   }
   const minting = { to: contract, data };
-  const { governor } = await governanceParts(rpc, governance);
-  const proposed = await proposalOf(minting, governor, rpc);
+  const { governor } = await readGovernanceAddresses(rpc, governance);
+  const proposed = await findProposal(minting, governor, rpc);
   const where = whereText(layout);
   const next =
     proposed === null
-      ? `Propose it:\n  ${proposeCommand([minting], where)}`
+      ? `Propose it:\n  ${formatProposeCommand([minting], where)}`
       : `That is proposed. To have it done once it is voted for:\n  npx dstack-cluster governance carry ${proposed} --wait${where}`;
   throw new ChangeError(
     `${name} needs a token, which only votes can mint: they own the contract. ${next}\n` +

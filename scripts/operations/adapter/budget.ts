@@ -13,33 +13,38 @@ import { refuse } from "./fields.ts";
  * @param stopping from then on, transactions with a value are refused
  */
 export function withBudget(account: Account, budget: bigint, stopping?: AbortSignal): Account {
-  let left = budget;
+  let remaining = budget;
   let queue: Promise<unknown> = Promise.resolve();
 
   async function send(purpose: string, outgoing: Outgoing): Promise<Mined> {
     const { value = 0n } = outgoing;
     if (value === 0n) return await account.send(purpose, outgoing);
     const requireWithin = (most: bigint, code: string, what: string) => {
-      const [wanted, had] = [value, most].map((wei) => Value.formatEther(wei));
-      if (value > most) refuse(402, code, `expected at most ${had} coins, ${what}, got ${wanted}`);
+      const [requested, available] = [value, most].map((wei) => Value.formatEther(wei));
+      if (value > most)
+        refuse(402, code, `expected at most ${available} coins, ${what}, got ${requested}`);
     };
-    requireWithin(left > 0n ? left : 0n, "budget.spent", "the rest of the adapter's --budget");
-    const unsent = (why: string) => refuse(503, "funding.unsent", `nothing was paid: ${why}`);
-    const before = await account.balance().catch((error: unknown) => unsent(reasonOf(error)));
-    if (stopping?.aborted) unsent("the adapter is stopping");
+    requireWithin(
+      remaining > 0n ? remaining : 0n,
+      "budget.spent",
+      "the rest of the adapter's --budget",
+    );
+    const refuseUnsent = (why: string) => refuse(503, "funding.unsent", `nothing was paid: ${why}`);
+    const before = await account.balance().catch((error: unknown) => refuseUnsent(reasonOf(error)));
+    if (stopping?.aborted) refuseUnsent("the adapter is stopping");
     requireWithin(before, "account.poor", `the balance of ${account.address}`);
-    left -= value;
+    remaining -= value;
     try {
       return await account.send(purpose, outgoing);
     } catch (error) {
       const { cause, message } = error as Error;
       if (!(cause instanceof RpcRefusal) || cause.revertData === null) throw error;
       // The contract refused its simulation, so nothing was sent.
-      left += value;
+      remaining += value;
       return refuse(400, "funding.refused", `${message}; amounts are in wei, times in seconds`);
     } finally {
       const gas = before - value - (await account.balance().catch(() => before));
-      if (gas > 0n) left -= gas;
+      if (gas > 0n) remaining -= gas;
     }
   }
 

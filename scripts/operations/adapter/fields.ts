@@ -1,4 +1,4 @@
-/** Reads what clients of earlier systems send. */
+/** Parses the requests of VeriFrame and Fog Compute clients. */
 import { z } from "zod";
 import { RefusedError } from "../../../node/client/errors.ts";
 import { vramInMb } from "../../../node/src/services/aliasAnswers.ts";
@@ -13,8 +13,11 @@ export function refuse(status: number, code: string, detail: string): never {
 }
 
 /** @throws RefusedError request.invalid */
-export function read<Schema extends z.ZodType>(schema: Schema, given: unknown): z.output<Schema> {
-  const { data, error } = schema.safeParse(given);
+export function parseFields<Schema extends z.ZodType>(
+  schema: Schema,
+  input: unknown,
+): z.output<Schema> {
+  const { data, error } = schema.safeParse(input);
   if (error === undefined) return data;
   const problems = error.issues.map(
     ({ path, message }) => `${path.join(".") || "body"}: ${message}`,
@@ -42,12 +45,12 @@ const seconds = z.union(
 );
 
 /** VeriFrame's clients send objects as JSON text. */
-function inText<Schema extends z.ZodType>(schema: Schema) {
-  return z.preprocess((given) => {
+function jsonText<Schema extends z.ZodType>(schema: Schema) {
+  return z.preprocess((input) => {
     try {
-      return typeof given === "string" ? JSON.parse(given || "{}") : given;
+      return typeof input === "string" ? JSON.parse(input || "{}") : input;
     } catch {
-      return given;
+      return input;
     }
   }, schema.optional());
 }
@@ -65,20 +68,20 @@ const hardware = z.object({
 });
 
 /** Without figures, a job needs and a worker has one core and 512 MB. */
-export function hardwareOf(given: z.output<typeof hardware>) {
+export function toCapabilities(input: z.output<typeof hardware>) {
   const inMb = (gb: number | undefined) => gb && Math.ceil(gb * 1_024);
   return {
-    cpu: given.cpu ?? given.cpu_cores ?? 1,
-    memoryMb: given.memory_mb ?? inMb(given.memory_gb ?? given.ram_gb) ?? 512,
-    gpuModel: given.gpu_model ?? (typeof given.gpu === "string" ? given.gpu : null),
-    vramMb: given.vram_mb ?? inMb(given.vram_gb) ?? (given.gpu || given.gpu_model ? 1 : 0),
+    cpu: input.cpu ?? input.cpu_cores ?? 1,
+    memoryMb: input.memory_mb ?? inMb(input.memory_gb ?? input.ram_gb) ?? 512,
+    gpuModel: input.gpu_model ?? (typeof input.gpu === "string" ? input.gpu : null),
+    vramMb: input.vram_mb ?? inMb(input.vram_gb) ?? (input.gpu || input.gpu_model ? 1 : 0),
   };
 }
 
 export const worker = z.object({
   address: text,
-  capabilities: inText(hardware),
-  hardware_specs: inText(hardware),
+  capabilities: jsonText(hardware),
+  hardware_specs: jsonText(hardware),
   contact_info: text,
 });
 
@@ -87,7 +90,7 @@ const power = {
   is_charging: z.union([z.boolean(), z.stringbool()]).default(true),
 };
 export const device = hardware.extend({ device_id: z.string().min(1), ...power });
-export const deviceBeat = z.object(power);
+export const deviceHeartbeat = z.object(power);
 
 const tiers = { platinum: "fast", gold: "standard", silver: "standard", bronze: "batch" } as const;
 
@@ -102,15 +105,15 @@ export const job = z.object({
   deadline: seconds.optional(),
   min_reputation: z.int().optional(),
   // Strict, because a worker without what the job needs would be paid for it.
-  required_capabilities: inText(hardware.strict()),
-  requirements: inText(hardware.strict()),
+  required_capabilities: jsonText(hardware.strict()),
+  requirements: jsonText(hardware.strict()),
   sla_tier: z
     .enum(["platinum", "gold", "silver", "bronze"])
     .transform((name) => tiers[name])
     .optional(),
   cpu_required: amount,
   /** In GB below 512, else in MB. */
-  memory_required: amount.transform((given) => vramInMb(given) as number | undefined),
+  memory_required: amount.transform((input) => vramInMb(input) as number | undefined),
   gpu_required: z.number().min(0).optional(),
 });
 
@@ -126,7 +129,7 @@ export const change = z.object({
 export type Change = z.output<typeof change>;
 
 /** StarkNet's words are too short for a CID, so it may come in two parts. */
-export function cidsOf(whole?: string, first = "", second = ""): readonly string[] {
+export function joinCid(whole?: string, first = "", second = ""): readonly string[] {
   const cid = whole ?? first + second;
   return cid === "" ? [] : [cid];
 }

@@ -1,4 +1,4 @@
-/** Funds each of a client's jobs once, and leaves none half posted without saying so. */
+/** Funds each of a client's jobs once, and reports any job that was funded but not fully posted. */
 import { RefusedError } from "../../../node/client/errors.ts";
 import { UsageError } from "../../lib/command.ts";
 import { reasonOf } from "../../lib/failure.ts";
@@ -7,43 +7,43 @@ import type { Shown } from "../jobs/show.ts";
 import type { Market } from "../worker/market.ts";
 import { refuse } from "./fields.ts";
 
-export type Payments = ReturnType<typeof paymentsBy>;
-type Say = (sentence: string) => void;
+export type Payments = ReturnType<typeof createPayments>;
+type Log = (message: string) => void;
 type Job = { readonly id: string };
 type Post = (account: Account) => Promise<Job>;
 
-export function paymentsBy(account: Account, say: Say) {
-  /** What became of each post that its client has named. A client that repeats a call must not pay twice. */
-  const fates = new Map<string, string>();
+export function createPayments(account: Account, log: Log) {
+  /** The outcome of each post, by the client's name for it. A client that repeats a call must not pay twice. */
+  const outcomes = new Map<string, string>();
   const running = new Set<Promise<unknown>>();
 
   async function pay(names: readonly string[], post: Post): Promise<Job> {
     for (const name of names) {
-      const fate = fates.get(name);
-      if (fate !== undefined) refuse(409, "job.exists", `${name} is not paid again: ${fate}`);
+      const outcome = outcomes.get(name);
+      if (outcome !== undefined) refuse(409, "job.exists", `${name} is not paid again: ${outcome}`);
     }
-    const note = (fate: string) => {
-      for (const name of names) fates.set(name, fate);
+    const record = (outcome: string) => {
+      for (const name of names) outcomes.set(name, outcome);
     };
-    note("it is being posted");
+    record("it is being posted");
     let isSent = false;
-    const send: Account["send"] = (...given) => {
+    const send: Account["send"] = (...args) => {
       isSent = true;
-      return account.send(...given);
+      return account.send(...args);
     };
     try {
       const job = await post({ ...account, send });
-      note(`it is the job ${job.id}`);
+      record(`it is the job ${job.id}`);
       return job;
     } catch (error) {
       const isRefused = error instanceof RefusedError || error instanceof UsageError;
       if (isSent && !isRefused) {
-        note(reasonOf(error));
+        record(reasonOf(error));
         // The client may be gone.
-        say(`a post may have been paid: ${reasonOf(error)}`);
+        log(`a post may have been paid: ${reasonOf(error)}`);
         throw error;
       }
-      for (const name of names) fates.delete(name);
+      for (const name of names) outcomes.delete(name);
       if (isRefused) throw error;
       return refuse(503, "funding.unsent", `nothing was paid: ${reasonOf(error)}`);
     }
@@ -56,9 +56,9 @@ export function paymentsBy(account: Account, say: Say) {
       running.add(paid);
       return paid.finally(() => running.delete(paid));
     },
-    /** Waits for the posts that have begun. */
+    /** Waits for the posts in flight. */
     async finish(): Promise<void> {
-      if (running.size > 0) say("it ends once the jobs that it has paid for are posted");
+      if (running.size > 0) log("it ends once the jobs that it has paid for are posted");
       await Promise.allSettled(running);
     },
   };
@@ -66,8 +66,8 @@ export function paymentsBy(account: Account, say: Say) {
 
 const pageSize = 200;
 
-/** Names the jobs that an adapter paid for, and was killed before it described them. Never rejects. */
-export async function sayHalfPosted(market: Pick<Market, "ask" | "address">, say: Say) {
+/** Reports jobs that an adapter funded but did not describe before it was killed. Never rejects. */
+export async function reportHalfPostedJobs(market: Pick<Market, "ask" | "address">, log: Log) {
   try {
     for (let skip = 0; ; skip += pageSize) {
       const page = { skip: `${skip}`, limit: `${pageSize}` };
@@ -75,13 +75,13 @@ export async function sayHalfPosted(market: Pick<Market, "ask" | "address">, say
       const jobs = await market.ask<readonly Shown[]>("GET /api/v1/jobs", { query });
       for (const { id, kind, isPostponed } of jobs) {
         if (kind !== null || isPostponed) continue;
-        say(
+        log(
           `${id} is funded, but has no description: "job cancel ${id}" and "job settle ${id}" with this --key refund it`,
         );
       }
       if (jobs.length < pageSize) return;
     }
   } catch (error) {
-    say(`it is not known whether earlier posts are whole: ${reasonOf(error)}`);
+    log(`it is not known whether earlier posts are whole: ${reasonOf(error)}`);
   }
 }

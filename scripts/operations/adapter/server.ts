@@ -1,7 +1,8 @@
 /**
- * The adapter's HTTP server: it carries out the earlier systems' writes, and passes reads on to a member.
+ * The adapter's HTTP server. It executes the writes of VeriFrame and Fog Compute clients, and forwards reads to a
+ * member.
  *
- * Safety assumes: whoever reaches the loopback of this machine may use the key, except for web pages.
+ * Safety assumes: anything that can reach this machine's loopback may use the key, except for web pages.
  */
 import { randomUUID } from "node:crypto";
 import { once } from "node:events";
@@ -21,60 +22,60 @@ import type { Program } from "../../commands/adapter/cli.ts";
 import { UsageError } from "../../lib/command.ts";
 import { createFailover, type Failover, MemberError } from "../../lib/failover.ts";
 import { reasonOf } from "../../lib/failure.ts";
-import { earlierAnswer, isEarlierPath } from "./answers.ts";
+import { isLegacyPath, toLegacyResponse } from "./answers.ts";
 import { type Fields, refuse } from "./fields.ts";
-import type { Write } from "./writes.ts";
+import type { WriteHandler } from "./writes.ts";
 
 export type ServerOptions = Program & {
   readonly members: readonly string[];
   readonly token?: string;
   /** Origins whose pages may use it. */
   readonly origin: readonly string[];
-  /** The key's. */
+  /** The address of the adapter's key. */
   readonly address: string;
-  readonly writes: Readonly<Record<string, Write>>;
-  /** The key's worker asks for jobs. */
+  readonly writes: Readonly<Record<string, WriteHandler>>;
+  /** Called when the key's worker polls for jobs. */
   readonly onPoll: () => Promise<void>;
   readonly ending: AbortSignal;
 };
 
-type Parts = ServerOptions & { readonly failover: Failover };
+type ServerContext = ServerOptions & { readonly failover: Failover };
 
 const bodyBytesMax = 65_536;
-const answerMsMax = 10_000;
+const responseMsMax = 10_000;
 const unsentBytesMax = 1_048_576;
 
 export function createServer(settings: ServerOptions): Server {
-  const options: Parts = { ...settings, failover: createFailover(settings.members) };
+  const options: ServerContext = { ...settings, failover: createFailover(settings.members) };
   const app = new Hono({ strict: false });
   app.use((context, next) => {
-    const refusal = refusalOf(options, (name) => context.req.header(name));
+    const refusal = checkOrigin(options, (name) => context.req.header(name));
     return refusal === null ? next() : refuse(403, "request.origin", refusal);
   });
   app.use(cors({ origin: [...options.origin], credentials: true }));
   for (const [route, write] of Object.entries(options.writes)) {
     const [method = "", path = ""] = route.split(" ");
     app.on(method, path, async ({ req }) => {
-      const given = { ...req.query(), ...fieldsIn(await readBody(req.raw, bodyBytesMax)) };
-      const answer = await write(given, req.param("id") ?? "", req.header("idempotency-key"));
-      return Response.json(earlierAnswer(req.path, answer));
+      const input = { ...req.query(), ...parseBody(await readBody(req.raw, bodyBytesMax)) };
+      const result = await write(input, req.param("id") ?? "", req.header("idempotency-key"));
+      return Response.json(toLegacyResponse(req.path, result));
     });
   }
-  app.get("/api/v1/jobs/available", (context) => available(options, context));
+  app.get("/api/v1/jobs/available", (context) => listAvailableJobs(options, context));
   app.get("/api/idle-compute/devices/:id", (context) => {
     const id = context.req.param("id");
     const address = /^0x[0-9a-f]{40}$/i.test(id) ? id : options.address;
-    return passOn(options, context, { path: `/api/idle-compute/devices/${address}` });
+    return forward(options, context, { path: `/api/idle-compute/devices/${address}` });
   });
   // Events have no time, so the statistics cover all of them, whatever `hours` asks for.
-  app.get("/api/v1/events/summary/stats", (context) => passOn(options, context, { search: "" }));
-  app.get("/api/v1/events", (context) => passOn(options, context, eventsFor(context)));
-  app.get("*", (context) => passOn(options, context));
+  app.get("/api/v1/events/summary/stats", (context) => forward(options, context, { search: "" }));
+  app.get("/api/v1/events", (context) => forward(options, context, eventsOverrides(context)));
+  app.get("*", (context) => forward(options, context));
   // These change nothing.
-  app.post("/api/:what{nodes|jobs}/query", (context) => passOn(options, context));
+  app.post("/api/:what{nodes|jobs}/query", (context) => forward(options, context));
   // These need no signature.
-  app.post("/api/benchmarks/:what{start|stop}", (context) => passOn(options, context));
-  app.post("/api/betanet/deploy", (context) => passOn(options, context));
+  app.post("/api/benchmarks/:what{start|stop}", (context) => forward(options, context));
+  app.post("/api/betanet/deploy", (context) => forward(options, context));
   app.notFound(({ req }) => {
     const expected = `expected a member for it, or one of ${Object.keys(options.writes).join(", ")}`;
     return refuse(
@@ -83,7 +84,7 @@ export function createServer(settings: ServerOptions): Server {
       `the adapter does not sign ${req.method} ${req.path}: ${expected}`,
     );
   });
-  app.onError(problemOf);
+  app.onError(toErrorResponse);
   const server = createAdaptorServer({ fetch: app.fetch, overrideGlobalObjects: false }) as Server;
   const sockets = new WebSocketServer({ noServer: true, maxPayload: 1_024 });
   // Open WebSockets would keep the process from ending.
@@ -91,7 +92,7 @@ export function createServer(settings: ServerOptions): Server {
     server.close().closeAllConnections();
     for (const client of sockets.clients) client.terminate();
   });
-  return server.on("upgrade", (...given) => relay(options, sockets, ...given));
+  return server.on("upgrade", (...input) => relay(options, sockets, ...input));
 }
 
 /**
@@ -100,7 +101,7 @@ export function createServer(settings: ServerOptions): Server {
  *
  * @returns null if the request is admitted
  */
-function refusalOf(
+function checkOrigin(
   { origin: origins }: ServerOptions,
   header: (name: string) => string | undefined,
 ): string | null {
@@ -109,20 +110,22 @@ function refusalOf(
   }
   const [origin, site = "none"] = [header("origin"), header("sec-fetch-site")];
   const isAdmitted = origin === undefined ? site === "none" : origins.includes(origin);
-  return isAdmitted ? null : "a web page asks: expected one of the adapter's --origin";
+  return isAdmitted
+    ? null
+    : "the request comes from a web page: expected one of the adapter's --origin";
 }
 
 /** Whole numbers that JavaScript would round stay text, as rewards in wei need. */
-function fieldsIn(body: string): Fields {
-  const numberOf = (digits: string) =>
+function parseBody(body: string): Fields {
+  const parseNumber = (digits: string) =>
     /^\d+$/.test(digits) && !Number.isSafeInteger(Number(digits)) ? digits : Number(digits);
-  const given = finish(parseSteps(body || "{}", numberOf));
-  if (typeof given === "object" && given !== null && !Array.isArray(given)) return given as Fields;
+  const input = finish(parseSteps(body || "{}", parseNumber));
+  if (typeof input === "object" && input !== null && !Array.isArray(input)) return input as Fields;
   return refuse(400, "request.invalid", "the body: expected a JSON object");
 }
 
 /** Those clients read `detail`, and only in `application/json`. */
-function problemOf(error: Error): Response {
+function toErrorResponse(error: Error): Response {
   if (error instanceof RequestError) {
     const { status, body } = answerProblem(error);
     return Response.json(JSON.parse(body), { status });
@@ -140,61 +143,61 @@ function problemOf(error: Error): Response {
 }
 
 /** The client's worker runs one program, whatever a job names. So it sees only the jobs of that program. */
-async function available(options: Parts, context: Context): Promise<Response> {
+async function listAvailableJobs(options: ServerContext, context: Context): Promise<Response> {
   const worker = context.req.query("worker_address") ?? context.req.query("worker");
   if (worker?.toLowerCase() === options.address) await options.onPoll();
   const program = options.image ?? options.module;
   const isWanted = ({ image, module }: Program) =>
     program === undefined || program === (image ?? module);
-  return await passOn(options, context, { isWanted });
+  return await forward(options, context, { isWanted });
 }
 
 const chainFilters = ["source", "contract_address", "from_block", "to_block"];
 
-/** VeriFrame's events of jobs and workers happen in the cluster. Only a question about the chain gets its events. */
-function eventsFor({ req }: Context): Instead {
+/** VeriFrame's events of jobs and workers happen in the cluster. Only a query with a chain filter gets the chain's events. */
+function eventsOverrides({ req }: Context): ForwardOverrides {
   const { searchParams } = new URL(req.url);
   if (!chainFilters.some((name) => searchParams.has(name))) searchParams.set("source", "cluster");
   return { path: "/api/v1/events", search: `?${searchParams}` };
 }
 
-type Instead = {
+type ForwardOverrides = {
   readonly path?: string;
   readonly search?: string;
   /** Filters a list of jobs. */
   readonly isWanted?: (job: Program) => boolean;
 };
 
-async function passOn(
-  { failover, token }: Parts,
+async function forward(
+  { failover, token }: ServerContext,
   { req }: Context,
-  instead: Instead = {},
+  overrides: ForwardOverrides = {},
 ): Promise<Response> {
   const sent = new URL(req.url);
-  const { path = sent.pathname, search = sent.search, isWanted } = instead;
+  const { path = sent.pathname, search = sent.search, isWanted } = overrides;
   const headers = {
     accept: req.header("accept") ?? "*/*",
     "content-type": "application/json",
     ...(token !== undefined && { authorization: token }),
-    // A member that fails to answer may have carried out the write. The next one must not do so again.
+    // A member that fails to respond may have executed the write. The next member must not execute it again.
     ...(req.method === "POST" && {
       "idempotency-key": req.header("idempotency-key") ?? randomUUID(),
     }),
   };
-  const asked =
+  const init =
     req.method === "POST" ? { method: "POST", body: await readBody(req.raw, bodyBytesMax) } : {};
-  /** What a member that cannot serve has said. The client gets it if no other one serves. */
+  /** The 503 responses received so far. The client gets the last one if no member can serve the request. */
   const unavailable: Response[] = [];
 
-  async function askMember(member: string, unhealthy: AbortSignal): Promise<Response> {
+  async function sendToMember(member: string, unhealthy: AbortSignal): Promise<Response> {
     // Only the wait for the headers is limited: a stream or a file may take longer.
-    const late = new AbortController();
-    const timer = setTimeout(() => late.abort(new Error("no answer in time")), answerMsMax);
-    const signal = AbortSignal.any([late.signal, unhealthy]);
+    const timeout = new AbortController();
+    const timer = setTimeout(() => timeout.abort(new Error("no answer in time")), responseMsMax);
+    const signal = AbortSignal.any([timeout.signal, unhealthy]);
     try {
       const url = new URL(member).origin + path + search;
-      const response = await fetch(url, { ...asked, headers, redirect: "error", signal });
-      if (response.status !== 503) return whileHealthy(response, member, failover);
+      const response = await fetch(url, { ...init, headers, redirect: "error", signal });
+      if (response.status !== 503) return abortWhenUnhealthy(response, member, failover);
       unavailable.push(new Response(await response.bytes(), response));
       throw new Error("status 503");
     } catch (cause) {
@@ -204,23 +207,23 @@ async function passOn(
     }
   }
 
-  const response = await failover.send(askMember).catch((cause: unknown) => {
+  const response = await failover.send(sendToMember).catch((cause: unknown) => {
     const last = unavailable.at(-1);
     if (last !== undefined) return last;
     throw new Error(`no member answers: ${reasonOf(cause)}`, { cause });
   });
   const { status, ok } = response;
   const type = response.headers.get("content-type") ?? "application/octet-stream";
-  if (!type.includes("json") || !isEarlierPath(req.path)) {
+  if (!type.includes("json") || !isLegacyPath(req.path)) {
     return new Response(response.body, { status, headers: { "content-type": type } });
   }
   const own: unknown = await response.json();
   const wanted = isWanted && Array.isArray(own) ? own.filter(isWanted) : own;
-  return Response.json(ok ? earlierAnswer(req.path, wanted) : own, { status });
+  return Response.json(ok ? toLegacyResponse(req.path, wanted) : own, { status });
 }
 
-/** Breaks a stream of events off when its member becomes unhealthy, so that the client reconnects. */
-function whileHealthy(response: Response, member: string, failover: Failover): Response {
+/** Aborts an event stream when its member becomes unhealthy, so that the client reconnects. */
+function abortWhenUnhealthy(response: Response, member: string, failover: Failover): Response {
   const isStream = response.headers.get("content-type")?.startsWith("text/event-stream");
   if (response.body === null || isStream !== true) return response;
   const { signal, stop } = failover.watch(member);
@@ -229,9 +232,9 @@ function whileHealthy(response: Response, member: string, failover: Failover): R
   return new Response(readable, response);
 }
 
-/** Passes a member's WebSocket on, until that member becomes unhealthy. */
+/** Relays a member's WebSocket until that member becomes unhealthy. */
 function relay(
-  options: Parts,
+  options: ServerContext,
   sockets: WebSocketServer,
   request: IncomingMessage,
   socket: Duplex,
@@ -241,15 +244,15 @@ function relay(
   const { url = "" } = request;
   const end = (status: string) => socket.end(`HTTP/1.1 ${status}\r\nconnection: close\r\n\r\n`);
   socket.on("error", () => socket.destroy());
-  const refusal = refusalOf(options, (name) => request.headers[name]?.toString());
+  const refusal = checkOrigin(options, (name) => request.headers[name]?.toString());
   if (refusal !== null || !/^\/[^#]*$/.test(url)) return void end("403 Forbidden");
   const headers = token === undefined ? {} : { authorization: token };
   const gone = new AbortController();
   socket.once("close", () => gone.abort());
 
   async function join(member: string, signal: AbortSignal): Promise<void> {
-    const place = new URL(member).origin + url;
-    const source = new WebSocket(place, { headers, handshakeTimeout: answerMsMax });
+    const memberUrl = new URL(member).origin + url;
+    const source = new WebSocket(memberUrl, { headers, handshakeTimeout: responseMsMax });
     source.on("error", () => source.terminate());
     // Its first message may come together with the handshake, so this cannot wait for the promise.
     source.once("open", () => {
@@ -257,7 +260,7 @@ function relay(
       health.signal.addEventListener("abort", () => source.terminate());
       source.once("close", health.stop);
       socket.once("close", () => source.terminate());
-      sockets.handleUpgrade(request, socket, head, (client) => passMessages(source, client));
+      sockets.handleUpgrade(request, socket, head, (client) => forwardMessages(source, client));
     });
     await once(source, "open", { signal }).catch((cause: unknown) => {
       source.terminate();
@@ -268,7 +271,7 @@ function relay(
   failover.send(join, { signal: gone.signal }).catch(() => end("502 Bad Gateway"));
 }
 
-function passMessages(source: WebSocket, client: WebSocket): void {
+function forwardMessages(source: WebSocket, client: WebSocket): void {
   client.on("error", () => client.terminate());
   source.once("close", () => client.close());
   source.on("message", (data) => {

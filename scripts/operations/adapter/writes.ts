@@ -1,16 +1,23 @@
-/** The writes of earlier systems, each as the signed calls that it stands for. Nothing else is signed. */
+/** Translates each write of a VeriFrame or Fog Compute client into signed calls. The adapter signs nothing else. */
 import type { z } from "zod";
 import type { viewOf } from "../../../node/src/services/jobs/views.ts";
 import type { Program } from "../../commands/adapter/cli.ts";
 import { type Parts, postFunded } from "../jobs/post.ts";
 import type { Market } from "../worker/market.ts";
 import * as fields from "./fields.ts";
-import { type Change, cidsOf, type Fields, hardwareOf, read, refuse } from "./fields.ts";
+import {
+  type Change,
+  type Fields,
+  joinCid,
+  parseFields,
+  refuse,
+  toCapabilities,
+} from "./fields.ts";
 import type { Leases } from "./leases.ts";
 import type { Payments } from "./payments.ts";
 
 /** @param id the path's parameter, if it has one @param key the call's `Idempotency-Key` */
-export type Write = (given: Fields, id: string, key?: string) => Promise<object>;
+export type WriteHandler = (input: Fields, id: string, key?: string) => Promise<object>;
 
 type Adapter = {
   readonly parts: Parts;
@@ -25,47 +32,50 @@ type Job = ReturnType<typeof viewOf>;
 const dueSeconds = 2 * 86_400;
 const reviewSeconds = 3_600;
 
-/** @returns them by their routes */
-export function writesOf(adapter: Adapter): Readonly<Record<string, Write>> {
-  const post = poster(adapter);
-  const moveTo = (status?: string) =>
-    write(fields.change, (given, id) =>
-      move(adapter, id, { ...given, status: status ?? given.status }),
+/** @returns the handlers, by route */
+export function createWriteHandlers(adapter: Adapter): Readonly<Record<string, WriteHandler>> {
+  const post = createPostHandler(adapter);
+  const statusHandler = (status?: string) =>
+    defineWrite(fields.change, (input, id) =>
+      changeJobStatus(adapter, id, { ...input, status: status ?? input.status }),
     );
   return {
     ...workerWrites(adapter),
     "POST /api/v1/jobs": post,
-    "POST /api/v1/jobs/:id/assign": moveTo("assigned"),
-    "POST /api/v1/jobs/:id/complete": moveTo("completed"),
-    "PUT /api/jobs/:id/status": moveTo(),
+    "POST /api/v1/jobs/:id/assign": statusHandler("assigned"),
+    "POST /api/v1/jobs/:id/complete": statusHandler("completed"),
+    "PUT /api/jobs/:id/status": statusHandler(),
     "POST /api/scheduler/jobs": post,
-    "PATCH /api/scheduler/jobs/:id": moveTo(),
-    "DELETE /api/scheduler/jobs/:id": moveTo("cancelled"),
+    "PATCH /api/scheduler/jobs/:id": statusHandler(),
+    "DELETE /api/scheduler/jobs/:id": statusHandler("cancelled"),
   };
 }
 
 /** Those clients send null for a field without a value. */
-function write<Schema extends z.ZodObject>(
+function defineWrite<Schema extends z.ZodObject>(
   schema: Schema,
-  run: (given: z.output<Schema>, id: string, key?: string) => Promise<object>,
-): Write {
-  return async (given, id, key) => {
-    const sent = Object.entries(given).filter(([, value]) => value !== null);
+  run: (input: z.output<Schema>, id: string, key?: string) => Promise<object>,
+): WriteHandler {
+  return async (input, id, key) => {
+    const sent = Object.entries(input).filter(([, value]) => value !== null);
     const ignored = sent.flatMap(([name]) => (Object.hasOwn(schema.shape, name) ? [] : name));
-    const answer = await run(read(schema, Object.fromEntries(sent)), id, key);
-    return { ...answer, success: true, ...(ignored.length > 0 && { ignored }) };
+    const result = await run(parseFields(schema, Object.fromEntries(sent)), id, key);
+    return { ...result, success: true, ...(ignored.length > 0 && { ignored }) };
   };
 }
 
-function requireOwn({ address }: Market, name: string, given = address): void {
-  if (given.toLowerCase() === address) return;
-  refuse(403, "address.foreign", `${name}: expected the adapter's own, ${address}, got ${given}`);
+function requireOwnAddress({ address }: Market, name: string, input = address): void {
+  if (input.toLowerCase() === address) return;
+  refuse(403, "address.foreign", `${name}: expected the adapter's own, ${address}, got ${input}`);
 }
 
-function workerWrites({ parts: { market }, program }: Adapter): Readonly<Record<string, Write>> {
+function workerWrites({
+  parts: { market },
+  program,
+}: Adapter): Readonly<Record<string, WriteHandler>> {
   const kinds = { docker: program.module === undefined, wasm: program.module !== undefined };
-  const register = (hardware: Parameters<typeof hardwareOf>[0], more: object) => {
-    const capabilities = { ...hardwareOf(hardware), ...kinds };
+  const register = (hardware: Parameters<typeof toCapabilities>[0], more: object) => {
+    const capabilities = { ...toCapabilities(hardware), ...kinds };
     return market.speak<object>("POST /api/v1/workers/register", { capabilities, ...more });
   };
   const devices = "/api/idle-compute/devices";
@@ -76,44 +86,52 @@ function workerWrites({ parts: { market }, program }: Adapter): Readonly<Record<
     if (deviceId !== null && deviceId !== id && id.toLowerCase() !== market.address) {
       refuse(409, "device.other", `this adapter is the device ${deviceId}: expected one for ${id}`);
     }
-    const answer = await call();
+    const result = await call();
     if (id.toLowerCase() !== market.address) deviceId = id;
-    return { ...answer, deviceId: id };
+    return { ...result, deviceId: id };
   }
-  const beat = (free: boolean) =>
+  const sendHeartbeat = (free: boolean) =>
     market.speak<object>(`POST ${devices}/:address/heartbeat`, { free }, own);
   return {
-    "POST /api/v1/workers/register": write(fields.worker, (given) => {
-      requireOwn(market, "address", given.address);
-      const hardware = { ...given.hardware_specs, ...given.capabilities };
-      return register(hardware, { contact: given.contact_info });
+    "POST /api/v1/workers/register": defineWrite(fields.worker, (input) => {
+      requireOwnAddress(market, "address", input.address);
+      const hardware = { ...input.hardware_specs, ...input.capabilities };
+      return register(hardware, { contact: input.contact_info });
     }),
-    "POST /api/v1/workers/heartbeat": write(fields.worker.pick({ address: true }), (given) => {
-      requireOwn(market, "address", given.address);
-      return market.speak("POST /api/v1/workers/heartbeat");
-    }),
-    [`POST ${devices}`]: write(fields.device, (given) =>
-      asDevice(given.device_id, async () => {
-        const registered = await register(given, { whenIdle: true });
-        await beat(given.is_charging);
-        return { ...registered, free: given.is_charging };
+    "POST /api/v1/workers/heartbeat": defineWrite(
+      fields.worker.pick({ address: true }),
+      (input) => {
+        requireOwnAddress(market, "address", input.address);
+        return market.speak("POST /api/v1/workers/heartbeat");
+      },
+    ),
+    [`POST ${devices}`]: defineWrite(fields.device, (input) =>
+      asDevice(input.device_id, async () => {
+        const registered = await register(input, { whenIdle: true });
+        await sendHeartbeat(input.is_charging);
+        return { ...registered, free: input.is_charging };
       }),
     ),
-    [`POST ${devices}/:id/heartbeat`]: write(fields.deviceBeat, (given, id) =>
-      asDevice(id, () => beat(given.is_charging)),
+    [`POST ${devices}/:id/heartbeat`]: defineWrite(fields.deviceHeartbeat, (input, id) =>
+      asDevice(id, () => sendHeartbeat(input.is_charging)),
     ),
-    [`DELETE ${devices}/:id`]: write(fields.deviceBeat.pick({}), async (_given, id) => {
-      const answer = await asDevice(id, () => market.speak(`DELETE ${devices}/:address`, {}, own));
+    [`DELETE ${devices}/:id`]: defineWrite(fields.deviceHeartbeat.pick({}), async (_given, id) => {
+      const result = await asDevice(id, () => market.speak(`DELETE ${devices}/:address`, {}, own));
       deviceId = null;
-      return answer;
+      return result;
     }),
   };
 }
 
-function poster({ parts, program: { image, module }, payments, say }: Adapter): Write {
+function createPostHandler({
+  parts,
+  program: { image, module },
+  payments,
+  say,
+}: Adapter): WriteHandler {
   const { market } = parts;
-  return write(fields.job, async (given, _id, key) => {
-    requireOwn(market, "creator_address", given.creator_address);
+  return defineWrite(fields.job, async (input, _id, key) => {
+    requireOwnAddress(market, "creator_address", input.creator_address);
     if (image === undefined && module === undefined) {
       refuse(
         409,
@@ -123,50 +141,54 @@ function poster({ parts, program: { image, module }, payments, say }: Adapter): 
     }
     const body = {
       ...(module === undefined ? { kind: "docker", image } : { kind: "wasm", module }),
-      inputs: cidsOf(given.asset_cid, given.asset_cid_part1, given.asset_cid_part2),
-      requirements: hardwareOf({
-        cpu: given.cpu_required,
-        memory_mb: given.memory_required,
-        gpu: Boolean(given.gpu_required),
-        ...given.required_capabilities,
-        ...given.requirements,
+      inputs: joinCid(input.asset_cid, input.asset_cid_part1, input.asset_cid_part2),
+      requirements: toCapabilities({
+        cpu: input.cpu_required,
+        memory_mb: input.memory_required,
+        gpu: Boolean(input.gpu_required),
+        ...input.required_capabilities,
+        ...input.requirements,
       }),
-      deadline: given.deadline ?? Math.floor(Date.now() / 1_000) + dueSeconds,
-      minReputation: given.min_reputation,
-      tier: given.sla_tier,
+      deadline: input.deadline ?? Math.floor(Date.now() / 1_000) + dueSeconds,
+      minReputation: input.min_reputation,
+      tier: input.sla_tier,
       reviewSeconds,
     };
-    const reward = given.reward_amount ?? given.reward ?? 0n;
+    const reward = input.reward_amount ?? input.reward ?? 0n;
     if (reward === 0n) return await market.speak("POST /api/v1/jobs", body);
     const names = [
-      ...(given.chain_job_id === undefined ? [] : [`chain_job_id ${given.chain_job_id}`]),
+      ...(input.chain_job_id === undefined ? [] : [`chain_job_id ${input.chain_job_id}`]),
       ...(key === undefined ? [] : [`Idempotency-Key ${key}`]),
     ];
     const funded = { body, reward, files: new Map() };
     return await payments.once(names, async (account) => {
       const { id } = await postFunded({ ...parts, account }, funded, say);
-      // An error would have the client pay again.
-      return await jobAt(market, id).catch(() => ({ id, jobId: id }));
+      // An error here would make the client pay again.
+      return await fetchJob(market, id).catch(() => ({ id, jobId: id }));
     });
   });
 }
 
-const jobAt = (market: Market, id: string): Promise<Job> =>
+const fetchJob = (market: Market, id: string): Promise<Job> =>
   market.ask("GET /api/v1/jobs/:id", { params: { id } });
 
 /** The same status means one call for the job's creator, and others for its worker. The adapter may be both. */
-async function move({ parts: { market }, leases }: Adapter, named: string, given: Change) {
-  const job = await jobAt(market, named);
+async function changeJobStatus(
+  { parts: { market }, leases }: Adapter,
+  jobId: string,
+  input: Change,
+) {
+  const job = await fetchJob(market, jobId);
   const { id } = job;
-  const { status, worker_address: worker = market.address, quality_score: quality } = given;
+  const { status, worker_address: worker = market.address, quality_score: quality } = input;
   const isCreator = job.creator === market.address;
-  const isBegun = job.worker === market.address && job.fence !== null;
+  const isClaimed = job.worker === market.address && job.fence !== null;
   const setStatus = (to: string | undefined, more: object = {}) =>
     market.speak<Job>("PUT /api/jobs/:id/status", { status: to, ...more }, { id });
   /** Claims the job, unless that has happened. */
   async function asWorker(to: string, more: object = {}): Promise<Job> {
-    requireOwn(market, "worker_address", worker);
-    const { fence } = isBegun ? job : await setStatus("preparing");
+    requireOwnAddress(market, "worker_address", worker);
+    const { fence } = isClaimed ? job : await setStatus("preparing");
     if (fence !== null) leases.renew(id, fence);
     return await setStatus(to, { fence, ...more });
   }
@@ -185,25 +207,26 @@ async function move({ parts: { market }, leases }: Adapter, named: string, given
       const isOwn = worker.toLowerCase() === market.address;
       if (!isOwn || (isCreator && job.status === "open")) await setStatus("assigned", { worker });
       if (isOwn) await asWorker("running");
-      return await jobAt(market, id);
+      return await fetchJob(market, id);
     }
     case "completed":
     case "submitted": {
-      const result = cidsOf(given.result_cid, given.result_cid_part1, given.result_cid_part2);
-      const isThere = job.status === "submitted" || job.status === "confirmed";
-      if (isThere && result.length > 0 && result.join() !== job.result.join()) {
+      const result = joinCid(input.result_cid, input.result_cid_part1, input.result_cid_part2);
+      const isSubmitted = job.status === "submitted" || job.status === "confirmed";
+      if (isSubmitted && result.length > 0 && result.join() !== job.result.join()) {
         refuse(409, "result.other", `expected the result that was submitted, ${job.result.join()}`);
       }
-      if (isThere && !isCreator) requireOwn(market, "the job's worker", job.worker ?? "");
-      const done = isThere ? job : await asWorker("completed", { result, exitCode: 0 });
-      const isJudged = isCreator && quality !== undefined && done.status === "submitted";
-      return isJudged ? await setStatus("confirmed", { quality }) : done;
+      if (isSubmitted && !isCreator)
+        requireOwnAddress(market, "the job's worker", job.worker ?? "");
+      const done = isSubmitted ? job : await asWorker("completed", { result, exitCode: 0 });
+      const isRated = isCreator && quality !== undefined && done.status === "submitted";
+      return isRated ? await setStatus("confirmed", { quality }) : done;
     }
     case "failed":
-      return await asWorker(status, { error: given.error ?? "its worker gave no reason" });
+      return await asWorker(status, { error: input.error ?? "its worker gave no reason" });
     case "open":
     case "pending":
-      return await (isBegun ? asWorker(status) : setStatus(status));
+      return await (isClaimed ? asWorker(status) : setStatus(status));
     case "confirmed":
     case "disputed":
       return await setStatus(status, { quality });

@@ -1,4 +1,4 @@
-/** The certificate that `connect` shows to members, and its key, from files that are renewed meanwhile. */
+/** The client certificate and key that `connect` presents to members. The files may be renewed while it runs. */
 
 import { X509Certificate } from "node:crypto";
 import { createSecureContext, type SecureContext } from "node:tls";
@@ -9,20 +9,20 @@ import { complain } from "../../lib/terminal.ts";
 
 export type Identity = {
   readonly secureContext: SecureContext;
-  /** The certificate's end, in ms since the Unix epoch. */
+  /** When the certificate expires, in ms since the Unix epoch. */
   readonly endsMs: number;
 };
 export type IdentityFiles = { readonly cert: string; readonly key: string };
 
 /**
- * @returns a function for the files' present content; while that cannot be used, as during a renewal, it gives the last
- *   good one
- * @throws UsageError if the files cannot be used from the beginning
+ * @returns a function that reads the files. While they are unusable, as during a renewal, it returns the last good
+ * identity.
+ * @throws UsageError if the files are unusable at the start
  */
-export function identityIn(files: IdentityFiles): () => Identity {
+export function createIdentityLoader(files: IdentityFiles): () => Identity {
   let last: Identity;
   try {
-    last = read(files);
+    last = readIdentity(files);
   } catch (error) {
     const expected = "expected a certificate and its private key, both as PEM";
     throw new UsageError(
@@ -31,7 +31,7 @@ export function identityIn(files: IdentityFiles): () => Identity {
   }
   return () => {
     try {
-      last = read(files);
+      last = readIdentity(files);
     } catch (error) {
       complain(`${files.cert} is not read again: ${reasonOf(error)}`);
     }
@@ -39,12 +39,12 @@ export function identityIn(files: IdentityFiles): () => Identity {
   };
 }
 
-function read(files: IdentityFiles): Identity {
-  return identityOf(readPem(files.cert), readPem(files.key));
+function readIdentity(files: IdentityFiles): Identity {
+  return parseIdentity(readPem(files.cert), readPem(files.key));
 }
 
 /** Both are PEM. */
-export function identityOf(cert: string, key: string): Identity {
+export function parseIdentity(cert: string, key: string): Identity {
   const endsMs = Date.parse(new X509Certificate(cert).validTo);
   return { secureContext: createSecureContext({ cert, key }), endsMs };
 }

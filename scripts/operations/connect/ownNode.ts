@@ -1,7 +1,7 @@
 /**
- * `connect --own`: leads the programs in a member's CVM to its node, as the members' own app.
+ * `connect --own`: connects the programs in a member's CVM to its node, as the members' own app.
  *
- * It never turns to another member. Without its node a machine's shared ports are closed, so its programs should lose
+ * It never fails over to another member. Without its node a machine's shared ports are closed, so its programs should lose
  * their locks to machines that can be reached.
  *
  * Safety assumes: only programs of the measured compose file listen on the loopback. So the node is not verified.
@@ -17,14 +17,14 @@ import { post } from "../../lib/post.ts";
 import { anybody } from "../../lib/speakTo.ts";
 import { complain } from "../../lib/terminal.ts";
 import { host } from "../../target/ports.ts";
-import { type Identity, identityOf } from "./identity.ts";
+import { type Identity, parseIdentity } from "./identity.ts";
 import { writeSecrets } from "./secrets.ts";
 import { openTunnel } from "./tunnel.ts";
 
 const retryMs = 1_000;
 /** A new password of root revokes all certificates. Programs notice that for at most this long. */
 const checkEveryMs = 5_000;
-/** Half of a certificate's time. */
+/** Half of a certificate's lifetime. */
 const renewBeforeMs = 1_800_000;
 
 /**
@@ -45,19 +45,22 @@ export async function connectToOwn(
 
   async function signIn(): Promise<void> {
     const isDue = identity !== null && identity.endsMs - Date.now() < renewBeforeMs;
-    const shown = isDue ? null : identity;
+    const presented = isDue ? null : identity;
     // While permissions are off, there are no certificates, and none is needed.
-    if (await isAccepted(node, shown)) {
-      identity = shown;
+    if (await isAccepted(node, presented)) {
+      identity = presented;
       return;
     }
     const { certificate, key } = await admit(node, { agent: options.agent, user: ownApp });
-    identity = identityOf(certificate, key);
+    identity = parseIdentity(certificate, key);
     // A connection keeps the certificate that it began with, and these would be refused for ever.
     if (!isDue) for (const client of clients) client.destroy();
   }
 
-  /** Tells each problem once. @returns whether it is signed in */
+  /**
+   * Logs each problem once.
+   * @returns whether it is signed in
+   */
   async function trySignIn(): Promise<boolean> {
     const found = await signIn().then(() => null, reasonOf);
     if (found !== problem) {
@@ -69,15 +72,15 @@ export async function connectToOwn(
 
   while (!(await trySignIn())) await pause(retryMs);
   const trusted = { members: [{ endpoint: node.origin, pin: anybody }], againMs };
-  const look = () => trySignIn().then(() => trusted);
-  const server = await openTunnel(port, trusted, look, () => identity);
+  const reverify = () => trySignIn().then(() => trusted);
+  const server = await openTunnel(port, trusted, reverify, () => identity);
   return server.on("connection", (client) => {
     clients.add(client);
     client.once("close", () => clients.delete(client));
   });
 }
 
-/** @throws Error if the node cannot tell */
+/** @throws Error if the node fails for another reason */
 async function isAccepted(node: URL, identity: Identity | null): Promise<boolean> {
   const range = { key: btoa(ownAppPrefix), serializable: true, count_only: true };
   try {

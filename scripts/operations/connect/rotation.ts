@@ -9,16 +9,16 @@
 export type Checks = ReadonlyMap<string, string | null>;
 
 export type Rotation = {
-  isLeftOut(endpoint: string): boolean;
+  isExcluded(endpoint: string): boolean;
   /** @returns the members whose connections have to end */
   update(checks: Checks): readonly string[];
 };
 
 const failuresMax = 2;
 
-/** @param report gets a sentence for each change */
-export function createRotation(report: (sentence: string) => void): Rotation {
-  /** For each member that is left out, the number of rounds that it has failed in a row. */
+/** @param report called with a message for each change */
+export function createRotation(report: (message: string) => void): Rotation {
+  /** For each excluded member, the number of consecutive rounds that it has failed. */
   const failures = new Map<string, number>();
   let isNoneHealthy = false;
 
@@ -44,5 +44,5 @@ export function createRotation(report: (sentence: string) => void): Rotation {
     return [...checks.keys()].filter((endpoint) => (failures.get(endpoint) ?? 0) >= failuresMax);
   }
 
-  return { update, isLeftOut: (endpoint) => failures.has(endpoint) };
+  return { update, isExcluded: (endpoint) => failures.has(endpoint) };
 }

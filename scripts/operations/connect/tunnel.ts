@@ -1,8 +1,8 @@
 /**
- * Carries the bytes of local connections to members, over TLS with a key that was verified.
+ * Forwards local connections to members, over TLS with a verified key.
  *
- * Safety assumes: whoever reaches the loopback of this machine may speak for its programs.
- * Liveness assumes: one member that was verified can be reached, and is healthy.
+ * Safety assumes: anything that can reach this machine's loopback may act for its programs. Liveness assumes: one
+ * verified member is reachable and healthy.
  */
 import { once } from "node:events";
 import { request } from "node:http";
@@ -24,7 +24,7 @@ export type Member = {
   readonly pin: string;
 };
 
-export type Trusted = {
+export type TrustedMembers = {
   readonly members: readonly Member[];
   /** Maximum time until the members are verified again. */
   readonly againMs: number;
@@ -33,13 +33,13 @@ export type Trusted = {
 export type HealthChecks = {
   /** Pause between two rounds. */
   readonly everyMs: number;
-  /** Gets a sentence when a member is left out or taken back. */
-  readonly report: (sentence: string) => void;
+  /** Called with a message when a member is excluded or included again. */
+  readonly report: (message: string) => void;
 };
 
 const healthBytesMax = 65_536;
 /** Limit for a connection and its handshake, before the next member is tried. */
-const reachMs = 3_000;
+const connectTimeoutMs = 3_000;
 /** The longest timer that Node.js allows. */
 const timerMsMax = 2 ** 31 - 1;
 /** The first bytes of HTTP/2 clients (RFC 9113 §3.4). No HTTP/1.1 request begins like this. */
@@ -47,39 +47,39 @@ const preface = "PRI";
 
 /**
  * @param identity called for each connection; null: no client certificate
- * @param look verifies the members again; if it fails, those trusted before still are
+ * @param verify verifies the members again; if it fails, the previous ones stay trusted
  * @param health null: connections go to the members whatever their health
  * @throws Error if the port is taken
  */
 export async function openTunnel(
   port: number,
-  first: Trusted,
-  look: (before: readonly Member[]) => Promise<Trusted>,
+  first: TrustedMembers,
+  verify: (before: readonly Member[]) => Promise<TrustedMembers>,
   identity: () => Identity | null = () => null,
   health: HealthChecks | null = null,
 ): Promise<Server> {
   const open = new Map<Socket, Member>();
-  const rotation = createRotation((sentence) => health?.report(sentence));
+  const rotation = createRotation((message) => health?.report(message));
   /** The last unexpected key of each member. Each is verified once. */
   const otherKeys = new Map<string, string>();
   let { members, againMs } = first;
   let turn = 0;
-  let looking: Promise<void> | null = null;
-  let timer = setTimeout(lookAgain, againMs).unref();
+  let verifying: Promise<void> | null = null;
+  let timer = setTimeout(reverify, againMs).unref();
 
-  /** All who wait share one look. */
-  function lookAgain(): Promise<void> {
-    looking ??= look(members)
-      .then(trust, (error: unknown) => complain(`not verified again: ${reasonOf(error)}`))
+  /** Concurrent callers share one verification. */
+  function reverify(): Promise<void> {
+    verifying ??= verify(members)
+      .then(updateTrusted, (error: unknown) => complain(`not verified again: ${reasonOf(error)}`))
       .finally(() => {
-        looking = null;
+        verifying = null;
         clearTimeout(timer);
-        timer = setTimeout(lookAgain, againMs).unref();
+        timer = setTimeout(reverify, againMs).unref();
       });
-    return looking;
+    return verifying;
   }
 
-  function trust(found: Trusted): void {
+  function updateTrusted(found: TrustedMembers): void {
     ({ members, againMs } = found);
     for (const [socket, { pin }] of open) if (!isTrusted(pin)) socket.destroy();
   }
@@ -89,14 +89,14 @@ export async function openTunnel(
   }
 
   async function checkMembers(): Promise<void> {
-    const speaker = identity();
+    const clientIdentity = identity();
     const checks = members.map(async (member) => {
-      const reason = await checkPinned(member, speaker).catch((error: unknown) => {
+      const reason = await checkPinned(member, clientIdentity).catch((error: unknown) => {
         if (!(error instanceof OtherKeyError)) return reasonOf((error as Error).cause ?? error);
-        // A look that is under way may have seen the old key.
-        if (looking === null && otherKeys.get(member.endpoint) !== error.message) {
+        // A verification in flight may have seen the old key.
+        if (verifying === null && otherKeys.get(member.endpoint) !== error.message) {
           otherKeys.set(member.endpoint, error.message);
-          void lookAgain();
+          void reverify();
         }
         return "it has another TLS key, which is not verified yet";
       });
@@ -115,53 +115,55 @@ export async function openTunnel(
     }
   }
 
-  /** The healthy members, from another one each time; then those that are left out. */
+  /** The healthy members in round-robin order, then the excluded ones. */
   function nextOrder(): readonly Member[] {
-    const leftOut = members.filter(({ endpoint }) => rotation.isLeftOut(endpoint));
-    const healthy = members.filter((member) => !leftOut.includes(member));
+    const excluded = members.filter(({ endpoint }) => rotation.isExcluded(endpoint));
+    const healthy = members.filter((member) => !excluded.includes(member));
     turn = (turn + 1) % Math.max(1, healthy.length);
-    return [...healthy.slice(turn), ...healthy.slice(0, turn), ...leftOut];
+    return [...healthy.slice(turn), ...healthy.slice(0, turn), ...excluded];
   }
 
   /** @returns null: no trusted member answers */
-  async function reach(protocol: string): Promise<Socket | null> {
-    const speaker = identity();
+  async function connectToMember(protocol: string): Promise<Socket | null> {
+    const clientIdentity = identity();
     for (const { endpoint, pin } of nextOrder()) {
       try {
-        const signal = AbortSignal.timeout(reachMs);
-        const whom = { pin, protocol, signal, secureContext: speaker?.secureContext };
-        const socket = await speakTo(new URL(endpoint), whom);
-        if (speaker !== null) endWith(speaker, socket);
+        const signal = AbortSignal.timeout(connectTimeoutMs);
+        const tlsOptions = { pin, protocol, signal, secureContext: clientIdentity?.secureContext };
+        const socket = await speakTo(new URL(endpoint), tlsOptions);
+        if (clientIdentity !== null) closeOnExpiry(clientIdentity, socket);
         open.set(socket, { endpoint, pin });
         socket.once("close", () => open.delete(socket));
         if (isTrusted(pin)) return socket;
         socket.destroy();
       } catch (error) {
         // The member has restarted. The others serve meanwhile.
-        if (error instanceof OtherKeyError) void lookAgain();
+        if (error instanceof OtherKeyError) void reverify();
       }
     }
     return null;
   }
 
-  async function lead(client: Socket, greeting: Buffer): Promise<void> {
-    const protocol = greeting.toString("latin1", 0, preface.length) === preface ? "h2" : "http/1.1";
-    const member = (await reach(protocol)) ?? (await lookAgain().then(() => reach(protocol)));
+  async function forwardClient(client: Socket, firstBytes: Buffer): Promise<void> {
+    const protocol =
+      firstBytes.toString("latin1", 0, preface.length) === preface ? "h2" : "http/1.1";
+    const member =
+      (await connectToMember(protocol)) ?? (await reverify().then(() => connectToMember(protocol)));
     if (member === null || client.destroyed) {
       client.destroy();
       member?.destroy();
       return;
     }
-    client.unshift(greeting);
-    join(client, member);
-    join(member, client);
+    client.unshift(firstBytes);
+    pipeSockets(client, member);
+    pipeSockets(member, client);
   }
 
   const server = createServer({ noDelay: true }, (client) => {
     client.on("error", () => client.destroy());
-    client.once("data", (greeting) => {
+    client.once("data", (firstBytes) => {
       client.pause();
-      void lead(client, greeting);
+      void forwardClient(client, firstBytes);
     });
   });
   if (health !== null) await checkMembers();
@@ -178,13 +180,13 @@ export async function openTunnel(
  */
 async function checkPinned(
   { endpoint, pin }: Member,
-  speaker: Identity | null,
+  clientIdentity: Identity | null,
 ): Promise<string | null> {
   const url = new URL(endpoint);
   const signal = AbortSignal.timeout(healthMsMax);
   let socket: Socket | undefined;
   try {
-    socket = await speakTo(url, { pin, signal, secureContext: speaker?.secureContext });
+    socket = await speakTo(url, { pin, signal, secureContext: clientIdentity?.secureContext });
     const options = { path: "/health", headers: { host: url.host }, signal };
     const response = await answerTo(request({ ...options, createConnection: () => socket }).end());
     const text = (await bodyOf(response, healthBytesMax)).toString("utf8");
@@ -198,7 +200,7 @@ async function checkPinned(
 }
 
 /** Members refuse an expired certificate. The client reconnects with the next one. */
-function endWith({ endsMs }: Identity, socket: Socket): void {
+function closeOnExpiry({ endsMs }: Identity, socket: Socket): void {
   const leftMs = endsMs - Date.now();
   if (leftMs <= 0) return;
   const timer = setTimeout(() => socket.destroy(), Math.min(leftMs, timerMsMax)).unref();
@@ -216,7 +218,7 @@ export async function listen(server: Server, port: number): Promise<void> {
 }
 
 /** Copies bytes in one direction. */
-export function join(from: Socket, to: Socket): void {
+export function pipeSockets(from: Socket, to: Socket): void {
   from.setNoDelay();
   from.pipe(to);
   from.on("error", () => from.destroy());

@@ -1,17 +1,17 @@
-/** `connect` to any cluster: leads to the members that pass `verify`. */
+/** `connect` to any cluster: forwards connections to the members that pass `verify`. */
 
 import type { ConnectOptions } from "../../commands/connect/cli.ts";
 import { judge } from "../../commands/verify/main.ts";
 import { complain } from "../../lib/terminal.ts";
 import { isAccepted, type Report, refusalOf, summaryOf } from "../verify/report.ts";
 import { mayPassSoon } from "../verify/verify.ts";
-import { identityIn } from "./identity.ts";
-import { type Member, openTunnel, type Trusted } from "./tunnel.ts";
+import { createIdentityLoader } from "./identity.ts";
+import { type Member, openTunnel, type TrustedMembers } from "./tunnel.ts";
 
-/** Time between two checks. Members judge one another equally often. */
+/** Time between two verifications. Members re-attest one another equally often. */
 const againMs = 300_000;
 /** Used while a member does not pass, as during a restart. */
-const soonMs = 30_000;
+const retryMs = 30_000;
 const healthEveryMs = 1_000;
 
 /** @returns a sentence about the members that pass */
@@ -20,26 +20,26 @@ export async function connectToVerified({
   identity: files,
   ...options
 }: ConnectOptions): Promise<string> {
-  const identity = files === null ? () => null : identityIn(files);
+  const identity = files === null ? () => null : createIdentityLoader(files);
   const report = await judge(options);
   let summary = summaryOf(report);
   if (!isAccepted(report)) throw new Error(refusalOf(report));
-  const first = trustedIn(report, []);
+  const first = selectTrusted(report, []);
   if (first.members.length === 0) {
     throw new Error("no member has a TLS key of its enclave: expected nodes with TLS=attested");
   }
-  const look = async (before: readonly Member[]) => {
+  const reverify = async (before: readonly Member[]) => {
     const next = await judge(options);
     if (summaryOf(next) !== summary) complain(summaryOf(next));
     summary = summaryOf(next);
-    return trustedIn(next, before);
+    return selectTrusted(next, before);
   };
-  await openTunnel(port, first, look, identity, { everyMs: healthEveryMs, report: complain });
+  await openTunnel(port, first, reverify, identity, { everyMs: healthEveryMs, report: complain });
   return summary;
 }
 
 /** @param before the members trusted until now */
-function trustedIn({ verdict }: Report, before: readonly Member[]): Trusted {
+function selectTrusted({ verdict }: Report, before: readonly Member[]): TrustedMembers {
   const { members, logs } = verdict;
   const trusted = members.flatMap((member) => {
     const { endpoint, pin } = member;
@@ -49,6 +49,6 @@ function trustedIn({ verdict }: Report, before: readonly Member[]): Trusted {
   });
   return {
     members: logs.forks.length === 0 ? trusted : [],
-    againMs: members.every(({ passes }) => passes) ? againMs : soonMs,
+    againMs: members.every(({ passes }) => passes) ? againMs : retryMs,
   };
 }

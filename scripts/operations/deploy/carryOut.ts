@@ -3,12 +3,12 @@ import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { viemAt } from "../../lib/viem.ts";
 import type { Address } from "./deployment.ts";
 import type { Step } from "./plan.ts";
-import { refusalOf } from "./refusal.ts";
+import { describeTransactionError } from "./refusal.ts";
 import { callText, etherText } from "./report.ts";
 import type { Signer } from "./signer.ts";
 
-export type Hands = {
-  /** null: nobody signs here. */
+export type SendStepsOptions = {
+  /** null: there is no signer, and all steps are only printed. */
   readonly signer: Pick<Signer, "address" | "send"> | null;
   readonly tell: (text: string) => void;
 };
@@ -19,24 +19,24 @@ export type Hands = {
  * @returns those steps, in order
  * @throws Error naming the step that was refused; those before it are done
  */
-export async function carryOut(
+export async function sendSteps(
   rpc: Endpoint,
   steps: readonly Step[],
-  { signer, tell }: Hands,
+  { signer, tell: log }: SendStepsOptions,
 ): Promise<readonly Step[]> {
-  const own = stepsFor(steps, signer);
-  if (signer !== null) await send(rpc, own, signer, tell);
+  const own = filterSendable(steps, signer);
+  if (signer !== null) await send(rpc, own, signer, log);
   const others = steps.filter((step) => !own.includes(step));
   const left = others.map((step) => [signer === null ? "whoever signs" : step.by, step] as const);
-  for (const who of new Set(left.map(([by]) => by))) {
-    tell(`\nLeft for ${who}:`);
-    for (const [by, step] of left) if (by === who) tell(callText(step));
+  for (const sender of new Set(left.map(([by]) => by))) {
+    log(`\nLeft for ${sender}:`);
+    for (const [by, step] of left) if (by === sender) log(callText(step));
   }
   return others;
 }
 
 /** The steps that the signer may send. */
-export function stepsFor(
+export function filterSendable(
   steps: readonly Step[],
   signer: Pick<Signer, "address"> | null,
 ): readonly Step[] {
@@ -47,18 +47,18 @@ async function send(
   rpc: Endpoint,
   steps: readonly Step[],
   signer: Pick<Signer, "address" | "send">,
-  tell: Hands["tell"],
+  log: SendStepsOptions["tell"],
 ): Promise<void> {
   for (const [at, step] of steps.entries()) {
     const refuse = (error: unknown): never => {
-      throw new Error(`cannot ${step.what}: ${refusalOf(error)}`, { cause: error });
+      throw new Error(`cannot ${step.what}: ${describeTransactionError(error)}`, { cause: error });
     };
-    await rehearse(rpc, step, signer.address).catch(refuse);
+    await simulate(rpc, step, signer.address).catch(refuse);
     const { hash, gasUsed, price } = await signer.send(step).catch(refuse);
     if (step.creates !== undefined && !(await hasCode(rpc, step.creates))) {
       refuse(new Error(`${hash} was mined, and ${rpc.name} shows no contract there`));
     }
-    tell(`  ${at + 1} done, for ${etherText(gasUsed * price + step.value)}: ${hash}`);
+    log(`  ${at + 1} done, for ${etherText(gasUsed * price + step.value)}: ${hash}`);
   }
 }
 
@@ -66,7 +66,7 @@ export async function hasCode(rpc: Endpoint, address: Address): Promise<boolean>
   return (await viemAt(rpc).getCode({ address })) !== undefined;
 }
 
-/** Tries a step without sending it: a refusal is free, and has the contract's own words. */
-async function rehearse(rpc: Endpoint, { to, data, value }: Step, from: Address): Promise<void> {
+/** Simulates a step with eth_call: a revert costs nothing, and gives the contract's own error. */
+async function simulate(rpc: Endpoint, { to, data, value }: Step, from: Address): Promise<void> {
   await viemAt(rpc).call({ account: from, to, data, value });
 }

@@ -22,22 +22,22 @@ export function chooseDeployment(
   const isSame = options.contract === undefined || options.contract === before?.contract;
   return {
     chainId,
-    kms: options.kms ?? before?.kms ?? missing("--kms, dstack's KMS contract"),
+    kms: options.kms ?? before?.kms ?? throwMissing("--kms, dstack's KMS contract"),
     contract: options.contract ?? before?.contract ?? null,
     ...(options.contract === undefined && before?.creation ? { creation: before.creation } : {}),
-    release: options.release ?? before?.release ?? missing("--release, what the nodes run"),
-    values: valuesOf({ ...before?.values, ...options.values }),
-    ...furtherServicesOf(before, options),
-    gateway: gatewayOf(before, options),
-    devices: devicesOf(before?.devices ?? [], options),
+    release: options.release ?? before?.release ?? throwMissing("--release, what the nodes run"),
+    values: checkValues({ ...before?.values, ...options.values }),
+    ...chooseFurtherServices(before, options),
+    gateway: chooseGateway(before, options),
+    devices: chooseDevices(before?.devices ?? [], options),
     osImages: union(before?.osImages ?? [], options.osImage),
     composeHashes: union(before?.composeHashes ?? [], options.composeHash),
-    members: membersOf(before?.members ?? {}, options),
+    members: chooseMembers(before?.members ?? {}, options),
     instances: before?.instances ?? {},
     jobBook: options.jobBook || (before?.jobBook ?? false),
-    founder: founderOf(before?.founder ?? null, options),
+    founder: chooseFounder(before?.founder ?? null, options),
     contracts: isSame ? (before?.contracts ?? {}) : {},
-    lost: union(before?.lost ?? [], walletsOf(before?.members ?? {}, options.remove)),
+    lost: union(before?.lost ?? [], findWallets(before?.members ?? {}, options.remove)),
   };
 }
 
@@ -45,7 +45,7 @@ export function union<Entry>(some: readonly Entry[], others: readonly Entry[]): 
   return [...new Set([...some, ...others])];
 }
 
-function valuesOf(values: ClusterValues): Deployment["values"] {
+function checkValues(values: ClusterValues): Deployment["values"] {
   if ("CONTRACT_ADDRESS" in values) {
     throw new UsageError("CONTRACT_ADDRESS follows from the deployment; expected --contract");
   }
@@ -55,7 +55,7 @@ function valuesOf(values: ClusterValues): Deployment["values"] {
   return values;
 }
 
-function furtherServicesOf(
+function chooseFurtherServices(
   before: Deployment | null,
   { with: file }: DeployOptions,
 ): Pick<Deployment, "furtherServices"> {
@@ -65,15 +65,15 @@ function furtherServicesOf(
 }
 
 /** Without a gateway, members' files would be written that no node accepts. */
-function gatewayOf(before: Deployment | null, { gateway }: DeployOptions): string | null {
+function chooseGateway(before: Deployment | null, { gateway }: DeployOptions): string | null {
   if (gateway === false) return null;
   if (gateway !== undefined) return gateway;
   return before === null
-    ? missing("--gateway, the domain of the gateway before the CVMs, or --no-gateway")
+    ? throwMissing("--gateway, the domain of the gateway before the CVMs, or --no-gateway")
     : before.gateway;
 }
 
-function devicesOf(
+function chooseDevices(
   before: Deployment["devices"],
   { anyDevice, device }: DeployOptions,
 ): "any" | Bytes32[] {
@@ -84,22 +84,23 @@ function devicesOf(
   return (anyDevice ?? before === "any") ? "any" : union(listed, device);
 }
 
-function membersOf(
+function chooseMembers(
   before: Deployment["members"],
   { members, member, remove }: DeployOptions,
 ): Deployment["members"] {
   const known = Object.keys(before);
-  const stranger = remove.find((name) => !known.includes(name));
-  if (stranger !== undefined) {
-    throw new UsageError(`--remove names ${stranger}: expected one of ${known.join(", ")}`);
+  const unknownName = remove.find((name) => !known.includes(name));
+  if (unknownName !== undefined) {
+    throw new UsageError(`--remove names ${unknownName}: expected one of ${known.join(", ")}`);
   }
   const staying = known.filter((name) => !remove.includes(name));
-  if (known.length > 0 && staying.length === 0) throw new UsageError("the last member stays");
+  if (known.length > 0 && staying.length === 0)
+    throw new UsageError("the last member cannot be removed");
   const count = members ?? (staying.length || memberCount);
   if (count < staying.length) {
-    throw new UsageError(`there are ${staying.length} members already: a member goes by --remove`);
+    throw new UsageError(`there are ${staying.length} members already: use --remove to remove one`);
   }
-  // The number of a member that leaves is not given again.
+  // The number of a removed member is never reused.
   const newest = Math.max(0, ...known.map((name) => Number(name.replace("node", ""))));
   const added = Array.from({ length: count - staying.length }, (_, at) => newest + at + 1);
   const names = [...staying, ...added.map((number) => `node${number}`)];
@@ -111,16 +112,16 @@ function membersOf(
 }
 
 /** The tokens cannot be given twice. */
-function founderOf(before: Address | null, { governed }: DeployOptions): Address | null {
+function chooseFounder(before: Address | null, { governed }: DeployOptions): Address | null {
   if (governed === undefined || before === null || governed === before)
     return before ?? governed ?? null;
   throw new UsageError(`--governed names ${governed}, and ${before} got the tokens already`);
 }
 
-function walletsOf(members: Deployment["members"], names: readonly string[]): readonly Address[] {
+function findWallets(members: Deployment["members"], names: readonly string[]): readonly Address[] {
   return names.flatMap((name) => members[name] ?? []);
 }
 
-function missing(what: string): never {
+function throwMissing(what: string): never {
   throw new UsageError(`this is the folder's first deployment: expected ${what}`);
 }

@@ -2,12 +2,12 @@
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { exitCodes, type Result } from "../../lib/command.ts";
 import { say } from "../../lib/terminal.ts";
-import { carryOut, type Hands, stepsFor } from "./carryOut.ts";
+import { filterSendable, type SendStepsOptions, sendSteps } from "./carryOut.ts";
 import { confirm } from "./confirm.ts";
 import type { Step } from "./plan.ts";
 import { planText, stepsOf } from "./report.ts";
 
-export type SendOptions = Pick<Hands, "signer"> & {
+export type SendOptions = Pick<SendStepsOptions, "signer"> & {
   /** Wei per gas, the most that is bid. */
   readonly price: bigint;
   /** Whether to send without asking. */
@@ -23,10 +23,10 @@ export async function confirmAndSend(
 ): Promise<Result> {
   const document = { ...about, missing: stepsOf(steps, price) };
   say(planText(steps, price, "To be sent"));
-  const own = stepsFor(steps, signer);
+  const own = filterSendable(steps, signer);
   if (own.length > 0 && !yes && !(await confirm(`Send ${own.length} of these?`))) {
     return { exitCode: exitCodes.notDone, document, text: "Nothing was sent." };
   }
-  const left = await carryOut(rpc, steps, { signer, tell: say });
+  const left = await sendSteps(rpc, steps, { signer, tell: say });
   return { exitCode: left.length === 0 ? exitCodes.done : exitCodes.notDone, document };
 }

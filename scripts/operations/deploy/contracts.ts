@@ -1,26 +1,31 @@
-/** The contracts beside the membership contract: finds their lasting addresses, and those still to be created. */
+/**
+ * Finds the addresses of the contracts other than the membership contract, and which of them still have to be created.
+ */
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
-import { missingOf } from "../../contracts/factory.ts";
+import { findMissingContracts } from "../../contracts/factory.ts";
 import { findGovernance, type GovernanceContract } from "../../contracts/governance.ts";
 import { findJobContracts, type JobContract } from "../../contracts/jobBook.ts";
 import { hasCode } from "./carryOut.ts";
 import type { Address, Deployment } from "./deployment.ts";
 
-type Placed = Deployment & { readonly contract: Address };
+type DeploymentWithContract = Deployment & { readonly contract: Address };
 type Contract = JobContract | GovernanceContract;
 
 /**
- * Notes the address of each contract. An address noted before stays if there is a contract: an earlier version may have
- * created it.
+ * Records the address of each contract. A recorded address is kept if a contract exists there, because an earlier
+ * version may have created it.
  *
  * @throws ChainError, RpcRefusal
  */
-export async function locate(rpc: Endpoint, deployment: Placed): Promise<Placed> {
-  const found = await contractsFor(rpc, deployment);
+export async function locateContracts(
+  rpc: Endpoint,
+  deployment: DeploymentWithContract,
+): Promise<DeploymentWithContract> {
+  const found = await findWantedContracts(rpc, deployment);
   const contracts = await Promise.all(
     found.map(async ({ kind, address }) => {
-      const { [kind]: noted = address } = deployment.contracts;
-      return [kind, (await hasCode(rpc, noted)) ? noted : address] as const;
+      const { [kind]: recorded = address } = deployment.contracts;
+      return [kind, (await hasCode(rpc, recorded)) ? recorded : address] as const;
     }),
   );
   return { ...deployment, contracts: Object.fromEntries(contracts) };
@@ -29,18 +34,18 @@ export async function locate(rpc: Endpoint, deployment: Placed): Promise<Placed>
 /** In the order in which to create them. */
 export async function missingContracts(
   rpc: Endpoint,
-  deployment: Placed,
+  deployment: DeploymentWithContract,
 ): Promise<readonly Contract[]> {
   const { contracts } = deployment;
-  const wanted = await contractsFor(rpc, deployment);
+  const wanted = await findWantedContracts(rpc, deployment);
   // Contracts at other addresses exist already.
   const here = wanted.filter(({ kind, address }) => (contracts[kind] ?? address) === address);
-  return await missingOf(rpc, here);
+  return await findMissingContracts(rpc, here);
 }
 
-async function contractsFor(
+async function findWantedContracts(
   rpc: Endpoint,
-  { contract, jobBook, founder }: Placed,
+  { contract, jobBook, founder }: DeploymentWithContract,
 ): Promise<readonly Contract[]> {
   return [
     ...(jobBook ? await findJobContracts(rpc, contract) : []),

@@ -15,10 +15,18 @@ import type { Address, Creation } from "./deployment.ts";
 /** More than a cluster of today needs, so that members can be added later. */
 const maxMembers = 64;
 
-export type Contract = Creation & { readonly kmsRoot: Address; readonly genesisSize: number };
+export type MembershipParameters = Creation & {
+  readonly kmsRoot: Address;
+  readonly genesisSize: number;
+};
 
 /** @returns the contract's address, and the call of the factory that creates it */
-export function creationOf({ salt, owner, kmsRoot, genesisSize }: Contract): {
+export function encodeMembershipCreation({
+  salt,
+  owner,
+  kmsRoot,
+  genesisSize,
+}: MembershipParameters): {
   readonly contract: Address;
   readonly data: `0x${string}`;
 } {

@@ -33,12 +33,12 @@ const schema = z.strictObject({
   values: z.record(z.string(), z.string()),
   /** The content of the file of `--with`; absent: nodes run alone. */
   furtherServices: furtherServicesSchema.optional(),
-  /** Domain of the dstack gateway before the CVMs; null: none, or each member's file has it. */
+  /** Domain of the dstack gateway in front of the CVMs; null: none, or each member's file has it. */
   gateway: z.string().nullable(),
   /** "any", or a list of devices. */
   devices: z.union([z.literal("any"), z.array(bytes32)]),
   osImages: z.array(bytes32),
-  /** All hashes that it had the contract allow. */
+  /** All hashes that this deployment has added to the contract's allowlist. */
   composeHashes: z.array(bytes32),
   /** Wallets by the members' names; null: the node has not reported it yet. */
   members: z.record(z.string(), address.nullable()),

@@ -14,7 +14,7 @@ export type AppCompose = { readonly text: string; readonly hash: Bytes32 };
 type Deployed = Deployment & { readonly contract: Address };
 
 /** @param record the file of the releases. @throws RecordError, UsageError */
-export async function appComposeFor(
+export async function buildAppCompose(
   record: string,
   { release, values, contract, furtherServices }: Deployed,
 ): Promise<AppCompose> {
@@ -37,12 +37,12 @@ export async function writeFiles(
   for (const [name, content] of hostFiles(deployment, text)) {
     await writeFile(join(folder, name), content);
   }
-  const [former, values] = [before?.gateway ?? null, valuesWith(deployment.gateway)];
+  const [previousGateway, values] = [before?.gateway ?? null, gatewayValues(deployment.gateway)];
   for (const name of Object.keys(deployment.members)) {
     const path = join(folder, `${name}.env`);
-    const there = readEnvironmentText(path);
-    const lines = there === null ? emptyEnvironment(text) : there;
-    await writeFile(path, filled(lines, values, former), { mode: 0o600 });
+    const existing = readEnvironmentText(path);
+    const lines = existing === null ? emptyEnvironment(text) : existing;
+    await writeFile(path, fillEnvironment(lines, values, previousGateway), { mode: 0o600 });
   }
 }
 
@@ -57,20 +57,20 @@ export async function readEnvironment(
 }
 
 /** The environment that the member's node will get. The next deployment fills in what its file leaves empty. */
-export async function environmentOf(
+export async function resolveEnvironment(
   folder: string,
   name: string,
   gateway: string | null,
 ): Promise<Readonly<Record<string, string>>> {
   const entries = Object.entries(await readEnvironment(folder, name));
   return {
-    ...valuesWith(gateway),
+    ...gatewayValues(gateway),
     ...Object.fromEntries(entries.filter(([, value]) => value !== "")),
   };
 }
 
 /** The values that are known for every member. */
-function valuesWith(gateway: string | null): Readonly<Record<string, string>> {
+function gatewayValues(gateway: string | null): Readonly<Record<string, string>> {
   if (gateway === null) return {};
   return {
     ENDPOINT: "https://{instanceId}-8080s.{gatewayDomain}",
@@ -90,13 +90,13 @@ function emptyEnvironment(appCompose: string): string {
 }
 
 /** Keeps a user's changes and keys: only empty values, and those that we wrote, are replaced. */
-function filled(
+function fillEnvironment(
   environment: string,
   values: Readonly<Record<string, string>>,
-  formerGateway: string | null,
+  previousGateway: string | null,
 ): string {
   return environment.replace(/^(\w+)=(.*)$/gm, (line, name: string, value: string) => {
-    const isOurs = value === "" || (name === "GATEWAY_DOMAIN" && value === formerGateway);
+    const isOurs = value === "" || (name === "GATEWAY_DOMAIN" && value === previousGateway);
     return isOurs && name in values ? `${name}=${values[name]}` : line;
   });
 }

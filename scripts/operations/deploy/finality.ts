@@ -2,7 +2,7 @@
  * Phala Cloud's KMS follows a change on the chain only once its block is final, some 20 minutes after it was mined. A
  * CVM that starts earlier gets no keys, as if contract, hash or device were wrong.
  *
- * Whether a change is under way follows from the chain alone, whoever has sent it: what the KMS reads is compared at
+ * The chain alone shows whether a change is pending, whoever sent it: what the KMS reads is compared at
  * the newest block and at the final one.
  */
 import { setTimeout as pause } from "node:timers/promises";
@@ -13,7 +13,7 @@ import { lengthText } from "../governance/ask.ts";
 import { union } from "./chooseDeployment.ts";
 import type { Address, Bytes32, Deployment } from "./deployment.ts";
 import { kmsReader } from "./kms.ts";
-import { type BlockTag, readLists } from "./membership.ts";
+import { type BlockTag, readAllowlists } from "./membership.ts";
 
 /** An app, and the entries of its lists that matter. */
 export type App = Pick<Deployment, "kms" | "devices" | "osImages"> & {
@@ -28,7 +28,7 @@ export type Finality = {
   readonly lagSeconds: number;
 };
 
-export type Waiting = {
+export type WaitOptions = {
   readonly tell: (text: string) => void;
   readonly timeoutMs?: number;
 };
@@ -39,15 +39,15 @@ const pollMs = { first: 250, most: 12_000 } as const;
 const timeoutMsDefault = 45 * 60_000;
 
 /** @param more hashes that the deployment has not noted yet */
-export function appOf(deployment: Deployment, contract: Address, more: readonly Bytes32[]): App {
+export function toApp(deployment: Deployment, contract: Address, more: readonly Bytes32[]): App {
   return { ...deployment, contract, composeHashes: union(deployment.composeHashes, more) };
 }
 
 /** The app's settings that the KMS reads, as a text to compare; null if the contract does not exist at that block. */
-export async function kmsViewOf(rpc: Endpoint, app: App, at: BlockTag): Promise<string | null> {
+export async function readKmsView(rpc: Endpoint, app: App, at: BlockTag): Promise<string | null> {
   const { kms, contract, devices } = app;
-  const questions = { ...app, devices: devices === "any" ? [] : devices };
-  const lists = await readLists(rpc, contract, questions, at).catch(nullIfLacking);
+  const query = { ...app, devices: devices === "any" ? [] : devices };
+  const lists = await readAllowlists(rpc, contract, query, at).catch(nullIfLacking);
   if (lists === null) return null;
   return JSON.stringify([lists, await kmsReader(rpc, kms, at).isRegistered(contract)]);
 }
@@ -57,8 +57,8 @@ export async function readFinality(rpc: Endpoint, app: App): Promise<Finality> {
   const final = await viemAt(rpc).getBlock({ blockTag: "finalized" });
   const newest = await viemAt(rpc).getBlock();
   const lagSeconds = Math.max(0, Number(newest.timestamp - final.timestamp));
-  const wanted = await kmsViewOf(rpc, app, "latest");
-  const state = await kmsViewOf(rpc, app, "finalized").then(
+  const wanted = await readKmsView(rpc, app, "latest");
+  const state = await readKmsView(rpc, app, "finalized").then(
     (view) => (view === wanted ? "final" : "pending"),
     () => "unknown" as const,
   );
@@ -66,43 +66,43 @@ export async function readFinality(rpc: Endpoint, app: App): Promise<Finality> {
 }
 
 /**
- * Waits until the KMS sees the app as it is now, and tells how long that will take. The endpoint may fail meanwhile.
+ * Waits until the KMS sees the app as it is now, and logs how long that will take. The endpoint may fail meanwhile.
  *
  * @returns null once it does; else why the wait was given up
  */
 export async function awaitFinality(
   rpc: Endpoint,
   app: App,
-  { tell, timeoutMs = timeoutMsDefault }: Waiting,
+  { tell: log, timeoutMs = timeoutMsDefault }: WaitOptions,
 ): Promise<string | null> {
   const startMs = performance.now();
-  const wanted = await kmsViewOf(rpc, app, "latest");
+  const wanted = await readKmsView(rpc, app, "latest");
   const target = await viemAt(rpc).getBlock();
   let lastText = "";
   for (let waitMs: number = pollMs.first; ; waitMs = Math.min(2 * waitMs, pollMs.most)) {
     let obstacle: string;
     try {
       const final = await viemAt(rpc).getBlock({ blockTag: "finalized" });
-      const view = await kmsViewOf(rpc, app, "finalized").catch(() => undefined);
+      const view = await readKmsView(rpc, app, "finalized").catch(() => undefined);
       if (final.number >= target.number || view === wanted) break;
       obstacle = `the final block is ${final.number}, expected ${target.number}`;
-      const left = leftText(Number(target.timestamp - final.timestamp));
-      if (left !== lastText) tell(`Waiting until the changes are final, for the KMS: ${left}.`);
+      const left = formatTimeLeft(Number(target.timestamp - final.timestamp));
+      if (left !== lastText) log(`Waiting until the changes are final, for the KMS: ${left}.`);
       lastText = left;
     } catch (error) {
       obstacle = reasonOf(error);
-      if (lastText === "") tell(`Waiting until the changes are final, for the KMS: ${obstacle}.`);
+      if (lastText === "") log(`Waiting until the changes are final, for the KMS: ${obstacle}.`);
       lastText ||= obstacle;
     }
     if (performance.now() - startMs >= timeoutMs) return `the changes are not final: ${obstacle}`;
     await pause(waitMs);
   }
-  tell(`The changes are final, after ${lengthText((performance.now() - startMs) / 1_000)}.`);
+  log(`The changes are final, after ${lengthText((performance.now() - startMs) / 1_000)}.`);
   return null;
 }
 
 /** In whole minutes, so that it changes seldom. */
-export function leftText(seconds: number): string {
+export function formatTimeLeft(seconds: number): string {
   const minutes = Math.max(1, Math.ceil(seconds / 60));
   return `about ${minutes} minute${minutes === 1 ? "" : "s"}`;
 }

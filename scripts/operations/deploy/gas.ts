@@ -3,7 +3,7 @@ import { transactionGweiMax } from "../../../node/src/config/config.ts";
 import type { ClusterValues } from "../release/appCompose.ts";
 
 /** Gas limits of whole transactions. Tests compare them with the actual use. */
-export const gasOf = {
+export const gasLimits = {
   creation: 5_500_000n,
   registerApp: 50_000n,
   setKmsRoot: 35_000n,
@@ -40,25 +40,25 @@ export function dailyGas(anchorEveryMs: number | null): bigint {
 }
 
 /** Gas for a node's full wallet: its registration, and this many days. */
-export function gasFor(days: number, anchorEveryMs: number | null): bigint {
+export function walletGas(days: number, anchorEveryMs: number | null): bigint {
   return nodeGas.register + BigInt(days) * dailyGas(anchorEveryMs);
 }
 
 const weiPerGwei = 1_000_000_000n;
 
 /** Wei that one transaction of a node may cost. No wallet is given more unless the user says so. */
-export function costMaxOf({ TRANSACTION_GWEI_MAX }: ClusterValues): bigint {
+export function transactionCostMax({ TRANSACTION_GWEI_MAX }: ClusterValues): bigint {
   return BigInt(TRANSACTION_GWEI_MAX ?? transactionGweiMax) * weiPerGwei;
 }
 
 /**
- * An endpoint may report any price, and so have the account emptied.
+ * An endpoint may report any gas price, which could drain the account.
  *
  * @param price wei per gas, the most that is bid
  * @throws Error if no node of the cluster could register at that price
  */
-export function requireBearable(price: bigint, values: ClusterValues): void {
-  const priceMax = costMaxOf(values) / nodeGas.register;
+export function requireAffordable(price: bigint, values: ClusterValues): void {
+  const priceMax = transactionCostMax(values) / nodeGas.register;
   if (price <= priceMax) return;
   throw new Error(
     `the endpoint's gas price asks for a bid of ${price / weiPerGwei} gwei: expected at most ` +

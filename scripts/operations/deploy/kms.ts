@@ -43,7 +43,7 @@ export function kmsReader(
   return {
     async root() {
       const [key] = await readContract({ ...contract, functionName: "kmsInfo" }).catch(refuse);
-      return rootOf(key);
+      return rootKeyToAddress(key);
     },
     isRegistered: (app) =>
       readContract({ ...contract, functionName: "registeredApps", args: [app] }).catch(refuse),
@@ -52,12 +52,12 @@ export function kmsReader(
   };
 }
 
-export function registrationOf(app: AddressText): `0x${string}` {
+export function encodeRegisterApp(app: AddressText): `0x${string}` {
   return AbiFunction.encodeData(abi, "registerApp", [app]);
 }
 
 /** @param key as the KMS publishes it, compressed, or uncompressed */
-export function rootOf(key: `0x${string}`): AddressText {
+export function rootKeyToAddress(key: `0x${string}`): AddressText {
   try {
     const point = secp256k1.Point.fromHex(key.slice(2));
     const publicKey = PublicKey.fromHex(`0x${point.toHex(false)}`);

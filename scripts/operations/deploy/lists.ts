@@ -1,13 +1,13 @@
 /**
  * Compares the contract's lists with what members run. A member that runs something unlisted is
  * removed within minutes, and a cluster of such members is lost. So a step that shortens a list is
- * checked before it is sent. Nothing here asks or sends anything.
+ * checked before it is sent. This file does no I/O.
  */
 import { union } from "./chooseDeployment.ts";
 import type { Bytes32 } from "./deployment.ts";
-import type { Wanted } from "./plan.ts";
+import type { DesiredState } from "./plan.ts";
 
-export type Lists = {
+export type Allowlists = {
   readonly composeHashes: readonly Bytes32[];
   readonly allowAnyDevice: boolean;
   readonly devices: readonly Bytes32[];
@@ -17,7 +17,7 @@ export type Lists = {
 };
 
 /** The code that a node runs, according to its own quote. */
-export type Run = {
+export type Measurements = {
   readonly composeHash: Bytes32;
   readonly deviceId: Bytes32;
   /** null: the machine measured none. */
@@ -27,11 +27,14 @@ export type Run = {
 export type RunningMember = {
   /** The user's name for it. */
   readonly name: string;
-  readonly runs: Run | { readonly unknown: string };
+  readonly runs: Measurements | { readonly unknown: string };
 };
 
 /** The lists after the deployment's changes. */
-export function listsAfter({ deployment, composeHashes, prune }: Wanted, before: Lists): Lists {
+export function applyToAllowlists(
+  { deployment, composeHashes, prune }: DesiredState,
+  before: Allowlists,
+): Allowlists {
   const { devices, osImages } = deployment;
   return {
     composeHashes: union(prune ? [] : before.composeHashes, composeHashes),
@@ -42,7 +45,7 @@ export function listsAfter({ deployment, composeHashes, prune }: Wanted, before:
   };
 }
 
-export function isNarrower(after: Lists, before: Lists): boolean {
+export function isNarrower(after: Allowlists, before: Allowlists): boolean {
   return (
     (before.allowAnyDevice && !after.allowAnyDevice) ||
     (after.restrictsOsImages && !before.restrictsOsImages) ||
@@ -51,7 +54,7 @@ export function isNarrower(after: Lists, before: Lists): boolean {
 }
 
 /** The entries that the lists lack for a run: the option of `deploy` that adds it, and its value. */
-export function lackingFor(run: Run, lists: Lists): readonly string[] {
+export function findMissingEntries(run: Measurements, lists: Allowlists): readonly string[] {
   const { composeHash, deviceId, osImageHash } = run;
   const isImageAllowed =
     !lists.restrictsOsImages || (osImageHash !== null && lists.osImages.includes(osImageHash));
@@ -62,22 +65,22 @@ export function lackingFor(run: Run, lists: Lists): readonly string[] {
   ];
 }
 
-/** Reasons against such a change: a sentence for each member that would, or may, be lost. */
-export function lossesBy(
-  after: Lists,
-  before: Lists,
+/** Reasons against a change of the allowlists: one message for each member that would, or may, be removed. */
+export function findMembersAtRisk(
+  after: Allowlists,
+  before: Allowlists,
   members: readonly RunningMember[],
 ): readonly string[] {
   if (!isNarrower(after, before)) return [];
   return members.flatMap(({ name, runs }) => {
     if ("unknown" in runs) {
       return [
-        `${name} does not tell what it runs, and lists would get shorter: ${runs.unknown}; ` +
+        `${name} does not report what it runs, and an allowlist would get shorter: ${runs.unknown}; ` +
           "expected it to answer, or --despite-silence",
       ];
     }
-    const allowed = lackingFor(runs, before);
-    const lost = lackingFor(runs, after).filter((entry) => !allowed.includes(entry));
+    const allowed = findMissingEntries(runs, before);
+    const lost = findMissingEntries(runs, after).filter((entry) => !allowed.includes(entry));
     if (lost.length === 0) return [];
     return [`${name} would be removed for what it runs: expected ${lost.join(" ")} as well`];
   });

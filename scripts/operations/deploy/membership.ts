@@ -4,16 +4,16 @@ import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { membershipReader, type NodeOnChain, type Token } from "../../contracts/membership.ts";
 import { viemAt } from "../../lib/viem.ts";
 import type { Address, Bytes32 } from "./deployment.ts";
-import type { Lists } from "./lists.ts";
+import type { Allowlists } from "./lists.ts";
 
 /** The lists contain only the entries that were asked about. */
-export type Membership = Lists & {
+export type Membership = Allowlists & {
   readonly owner: Address;
-  /** The account that it was offered to; zero: none. */
+  /** The account that ownership was offered to; zero: none. */
   readonly pendingOwner: Address;
   readonly kmsRoot: Address;
   readonly appId: Address;
-  /** 0: the cluster has not begun. */
+  /** 0: the cluster has not started. */
   readonly mandate: number;
   /** The number of tokens. Their ids count from 1. */
   readonly tokenCount: bigint;
@@ -26,7 +26,7 @@ export type Membership = Lists & {
 };
 
 /** The entries to read. */
-export type Questions = {
+export type MembershipQuery = {
   readonly composeHashes: readonly Bytes32[];
   readonly devices: readonly Bytes32[];
   readonly osImages: readonly Bytes32[];
@@ -46,7 +46,7 @@ const lists = {
 export async function readMembership(
   rpc: Endpoint,
   contract: Address,
-  questions: Questions,
+  query: MembershipQuery,
 ): Promise<Membership> {
   const getter = async (functionName: "owner" | "pendingOwner" | "kmsRoot" | "appId") => {
     const read = { address: contract, abi: membershipAbi, functionName };
@@ -56,7 +56,7 @@ export async function readMembership(
   const reader = membershipReader(rpc, contract);
   const { mandate, members, pending } = await reader.membership();
   const nodes = await Promise.all(
-    questions.wallets.map(async (wallet) => [wallet, await reader.node(wallet)] as const),
+    query.wallets.map(async (wallet) => [wallet, await reader.node(wallet)] as const),
   );
   const ids = nodes.map(([, { tokenId }]) => tokenId).filter((id) => id !== 0n);
   return {
@@ -65,7 +65,7 @@ export async function readMembership(
     kmsRoot: await getter("kmsRoot"),
     pendingOwner: await getter("pendingOwner"),
     appId: await getter("appId"),
-    ...(await readLists(rpc, contract, questions)),
+    ...(await readAllowlists(rpc, contract, query)),
     tokenCount: await reader.tokenCount(),
     tokens: await Promise.all(ids.map((id) => reader.token(id))),
     nodes: new Map(nodes),
@@ -76,21 +76,19 @@ export async function readMembership(
 }
 
 /** @throws ChainError, RpcRefusal */
-export async function readLists(
+export async function readAllowlists(
   rpc: Endpoint,
   contract: Address,
-  questions: Pick<Questions, keyof typeof lists>,
+  query: Pick<MembershipQuery, keyof typeof lists>,
   blockTag: BlockTag = "latest",
-): Promise<Lists> {
+): Promise<Allowlists> {
   const { readContract } = viemAt(rpc);
   const at = { address: contract, abi: membershipAbi, blockTag };
   const allowed = async (list: keyof typeof lists) => {
-    const answers = await Promise.all(
-      questions[list].map((entry) =>
-        readContract({ ...at, functionName: lists[list], args: [entry] }),
-      ),
+    const results = await Promise.all(
+      query[list].map((entry) => readContract({ ...at, functionName: lists[list], args: [entry] })),
     );
-    return questions[list].filter((_, index) => answers[index]);
+    return query[list].filter((_, index) => results[index]);
   };
   return {
     allowAnyDevice: await readContract({ ...at, functionName: "allowAnyDevice" }),

@@ -1,17 +1,17 @@
 /**
  * Plans the missing steps as transactions, in order. It uses only the chain's state, so a deployment can be continued
- * at any point. Nothing here asks or sends anything.
+ * at any point. This file does no I/O.
  */
 import * as AbiFunction from "ox/AbiFunction";
 import { membershipAbi } from "../../../node/src/chain/abi/membership.abi.ts";
 import { factory } from "../../contracts/factory.ts";
 import type { GovernanceContract } from "../../contracts/governance.ts";
 import type { JobContract } from "../../contracts/jobBook.ts";
-import { creationOf } from "./creation.ts";
+import { encodeMembershipCreation } from "./creation.ts";
 import type { Address, Bytes32, Deployment } from "./deployment.ts";
-import { gasOf } from "./gas.ts";
-import { registrationOf } from "./kms.ts";
-import { listsAfter, lossesBy, type RunningMember } from "./lists.ts";
+import { gasLimits } from "./gas.ts";
+import { encodeRegisterApp } from "./kms.ts";
+import { applyToAllowlists, findMembersAtRisk, type RunningMember } from "./lists.ts";
 import type { Membership } from "./membership.ts";
 import { lossSteps, returnsLater, tokenSteps, waitingProblems } from "./tokens.ts";
 import { votesOf } from "./votes.ts";
@@ -39,19 +39,19 @@ export type Plan = {
   readonly later: readonly string[];
 };
 
-export type Wanted = {
+export type DesiredState = {
   readonly deployment: Deployment & { readonly contract: Address };
   /** The hashes of the app-compose.json, and of other forms of it. */
   readonly composeHashes: readonly Bytes32[];
   /** Whether to remove hashes that were allowed earlier. */
   readonly prune: boolean;
-  /** Whether to shorten lists even if members do not tell what they run. */
+  /** Whether to shorten allowlists even if members do not report what they run. */
   readonly despiteSilence: boolean;
   /** Wei in a full wallet. A node's wallet is filled up once it has less than a third of this. */
   readonly funds: bigint;
 };
 
-export type Found = {
+export type ChainState = {
   readonly kmsRoot: Address;
   readonly isRegistered: boolean;
   /** The wanted images that the KMS does not let boot. */
@@ -59,7 +59,7 @@ export type Found = {
   /** Whether the contract exists already. */
   readonly isDeployed: boolean;
   readonly membership: Membership;
-  /** Ids of tokens that nobody has, for members that lack one: only as many as these need. */
+  /** Ids of unassigned tokens for members that lack one, and only as many as they need. */
   readonly spareTokens: readonly bigint[];
   readonly balances: ReadonlyMap<Address, bigint>;
   /** The members that may be lost if lists get shorter. */
@@ -78,67 +78,73 @@ const functions = {
   transferOwnership: AbiFunction.fromAbi(membershipAbi, "transferOwnership"),
 };
 
-export function planOf(wanted: Wanted, found: Found): Plan {
-  const { deployment } = wanted;
-  const { membership, spareTokens } = found;
+export function planDeployment(desired: DesiredState, chainState: ChainState): Plan {
+  const { deployment } = desired;
+  const { membership, spareTokens } = chainState;
   const steps = [
-    ...creationSteps(wanted, found),
-    ...(found.isRegistered ? [] : [registration(deployment)]),
-    ...trustSteps(wanted, found),
-    ...listSteps(wanted, found),
+    ...creationSteps(desired, chainState),
+    ...(chainState.isRegistered ? [] : [registration(deployment)]),
+    ...trustSteps(desired, chainState),
+    ...listSteps(desired, chainState),
     ...lossSteps(deployment, membership),
     ...tokenSteps(deployment, membership, spareTokens),
-    ...fundSteps(wanted, found),
-    ...found.contractsMissing.map(contractStep),
-    ...offerSteps(wanted, found),
+    ...fundSteps(desired, chainState),
+    ...chainState.contractsMissing.map(contractStep),
+    ...offerSteps(desired, chainState),
   ];
   return {
     steps,
-    refusals: refusalsOf(wanted, found),
+    refusals: findRefusals(desired, chainState),
     problems: [
-      ...problemsOf(wanted, found),
+      ...findProblems(desired, chainState),
       ...waitingProblems(deployment, membership, spareTokens),
     ],
     later: returnsLater(deployment, membership),
   };
 }
 
-function creationSteps({ deployment }: Wanted, { isDeployed, kmsRoot }: Found): readonly Step[] {
+function creationSteps(
+  { deployment }: DesiredState,
+  { isDeployed, kmsRoot }: ChainState,
+): readonly Step[] {
   const { contract, creation, members } = deployment;
   if (isDeployed || creation === undefined) return [];
   const genesisSize = Object.keys(members).length;
-  const { data } = creationOf({ ...creation, kmsRoot, genesisSize });
+  const { data } = encodeMembershipCreation({ ...creation, kmsRoot, genesisSize });
   const what = `deploy the membership contract, ${contract}`;
-  const gas = gasOf.creation;
+  const gas = gasLimits.creation;
   return [{ what, by: "anyone", to: factory, data, value: 0n, gas, creates: contract }];
 }
 
-function registration({ kms, contract }: Wanted["deployment"]): Step {
+function registration({ kms, contract }: DesiredState["deployment"]): Step {
   const what = "register it as an app with dstack's KMS";
-  const data = registrationOf(contract);
-  return { what, by: "anyone", to: kms, data, value: 0n, gas: gasOf.registerApp };
+  const data = encodeRegisterApp(contract);
+  return { what, by: "anyone", to: kms, data, value: 0n, gas: gasLimits.registerApp };
 }
 
 /** Before the cluster begins, its owner may still change the KMS root that members' keys must come from. */
-function trustSteps({ deployment }: Wanted, { kmsRoot, membership }: Found): readonly Step[] {
+function trustSteps(
+  { deployment }: DesiredState,
+  { kmsRoot, membership }: ChainState,
+): readonly Step[] {
   if (membership.kmsRoot === kmsRoot || membership.mandate > 0) return [];
   const data = AbiFunction.encodeData(functions.setKmsRoot, [kmsRoot]);
   const what = `accept keys of the KMS root ${kmsRoot}`;
-  return [ownerStep(deployment, membership, { what, data, gas: gasOf.setKmsRoot })];
+  return [ownerStep(deployment, membership, { what, data, gas: gasLimits.setKmsRoot })];
 }
 
-function listSteps(wanted: Wanted, { membership }: Found): readonly Step[] {
-  const { deployment, composeHashes } = wanted;
+function listSteps(desired: DesiredState, { membership }: ChainState): readonly Step[] {
+  const { deployment, composeHashes } = desired;
   const { devices, osImages } = deployment;
   const anyDevice = devices === "any";
   const step = (what: string, data: `0x${string}`) =>
-    ownerStep(deployment, membership, { what, data, gas: gasOf.listing });
+    ownerStep(deployment, membership, { what, data, gas: gasLimits.listing });
   const added = (method: "addComposeHash" | "addDevice" | "addOsImageHash", what: string) => {
     return (entry: Bytes32) =>
       step(`allow ${what} ${entry}`, AbiFunction.encodeData(functions[method], [entry]));
   };
   const lacks = (list: readonly Bytes32[]) => (entry: Bytes32) => !list.includes(entry);
-  const outdated = outdatedOf(wanted, membership);
+  const outdated = findOutdatedHashes(desired, membership);
   return [
     ...composeHashes
       .filter(lacks(membership.composeHashes))
@@ -162,18 +168,21 @@ function listSteps(wanted: Wanted, { membership }: Found): readonly Step[] {
   ];
 }
 
-function outdatedOf({ composeHashes, prune }: Wanted, allowed: Membership): readonly Bytes32[] {
+function findOutdatedHashes(
+  { composeHashes, prune }: DesiredState,
+  allowed: Membership,
+): readonly Bytes32[] {
   return prune ? allowed.composeHashes.filter((hash) => !composeHashes.includes(hash)) : [];
 }
 
-function fundSteps({ deployment, funds }: Wanted, { balances }: Found): readonly Step[] {
+function fundSteps({ deployment, funds }: DesiredState, { balances }: ChainState): readonly Step[] {
   return Object.entries(deployment.members).flatMap(([name, wallet]) => {
     if (wallet === null) return [];
     const balance = balances.get(wallet) ?? 0n;
     if (balance * 3n >= funds) return [];
     const what = `fund ${name}'s wallet`;
     const value = funds - balance;
-    return [{ what, by: "anyone", to: wallet, data: "0x", value, gas: gasOf.transfer }];
+    return [{ what, by: "anyone", to: wallet, data: "0x", value, gas: gasLimits.transfer }];
   });
 }
 
@@ -184,40 +193,40 @@ const contractNames = {
   governance: "contracts that count its votes",
 } as const;
 
-function contractStep({ kind, address, data }: Found["contractsMissing"][number]): Step {
+function contractStep({ kind, address, data }: ChainState["contractsMissing"][number]): Step {
   const what = `deploy the ${contractNames[kind]}, ${address}`;
-  const gas = gasOf[kind];
+  const gas = gasLimits[kind];
   return { what, by: "anyone", to: factory, data, value: 0n, gas, creates: address };
 }
 
-/** The owner keeps the contract until the votes have accepted it, so a governance that cannot act gets nothing. */
-function offerSteps({ deployment }: Wanted, { membership }: Found): readonly Step[] {
+/** The owner keeps the contract until a vote accepts ownership, so a governance that cannot act never gets it. */
+function offerSteps({ deployment }: DesiredState, { membership }: ChainState): readonly Step[] {
   const timelock = votesOf(deployment)?.timelock;
   if (timelock === undefined) return [];
   if ([membership.owner, membership.pendingOwner].includes(timelock)) return [];
   const data = AbiFunction.encodeData(functions.transferOwnership, [timelock]);
   const what = `offer it to the votes' timelock, ${timelock}`;
-  return [ownerStep(deployment, membership, { what, data, gas: gasOf.transferOwnership })];
+  return [ownerStep(deployment, membership, { what, data, gas: gasLimits.transferOwnership })];
 }
 
 function ownerStep(
-  { contract }: Wanted["deployment"],
+  { contract }: DesiredState["deployment"],
   { owner }: Membership,
   call: Pick<Step, "what" | "data" | "gas">,
 ): Step {
   return { ...call, by: owner, to: contract, value: 0n };
 }
 
-function refusalsOf(wanted: Wanted, found: Found): readonly string[] {
-  const { membership, osImagesRefused, running } = found;
-  const answering = running.filter(({ runs }) => !("unknown" in runs));
+function findRefusals(desired: DesiredState, chainState: ChainState): readonly string[] {
+  const { membership, osImagesRefused, running } = chainState;
+  const responding = running.filter(({ runs }) => !("unknown" in runs));
   const added = osImagesRefused.filter((hash) => !membership.osImages.includes(hash));
   return [
     ...added.map(imageRefusal),
-    ...lossesBy(
-      listsAfter(wanted, membership),
+    ...findMembersAtRisk(
+      applyToAllowlists(desired, membership),
       membership,
-      wanted.despiteSilence ? answering : running,
+      desired.despiteSilence ? responding : running,
     ),
   ];
 }
@@ -226,8 +235,8 @@ function imageRefusal(hash: Bytes32): string {
   return `dstack's KMS lets nobody boot on the OS image ${hash}: expected one that it allows`;
 }
 
-function problemsOf({ deployment }: Wanted, found: Found): readonly string[] {
-  const { membership, kmsRoot, osImagesRefused } = found;
+function findProblems({ deployment }: DesiredState, chainState: ChainState): readonly string[] {
+  const { membership, kmsRoot, osImagesRefused } = chainState;
   const problems = osImagesRefused
     .filter((hash) => membership.osImages.includes(hash))
     .map(imageRefusal);

@@ -6,26 +6,26 @@ import { union } from "./chooseDeployment.ts";
 import { missingContracts } from "./contracts.ts";
 import type { Address } from "./deployment.ts";
 import { kmsReader } from "./kms.ts";
-import { isNarrower, listsAfter } from "./lists.ts";
+import { applyToAllowlists, isNarrower } from "./lists.ts";
 import { type Membership, newMembership, readMembership } from "./membership.ts";
-import type { Found, Wanted } from "./plan.ts";
+import type { ChainState, DesiredState } from "./plan.ts";
 import { runningMembers } from "./running.ts";
 import { tokensWanted } from "./tokens.ts";
 
-type Standing = { readonly isDeployed: boolean; readonly owner: Address | undefined };
+type ContractStatus = { readonly isDeployed: boolean; readonly owner: Address | undefined };
 
 /** @throws Error, for instance if there is no KMS at the given address */
 export async function readChain(
   rpc: Endpoint,
-  wanted: Wanted,
-  { isDeployed, owner }: Standing,
-): Promise<Found> {
-  const { deployment, composeHashes } = wanted;
+  desired: DesiredState,
+  { isDeployed, owner }: ContractStatus,
+): Promise<ChainState> {
+  const { deployment, composeHashes } = desired;
   const { contract, kms, osImages, devices, members } = deployment;
   const reader = kmsReader(rpc, kms);
   const kmsRoot = await reader.root();
   const wallets = Object.values(members).filter((wallet) => wallet !== null);
-  const questions = {
+  const query = {
     composeHashes: union(deployment.composeHashes, composeHashes),
     devices: devices === "any" ? [] : devices,
     osImages,
@@ -38,25 +38,25 @@ export async function readChain(
     }),
   );
   const membership = isDeployed
-    ? await readMembership(rpc, contract, questions)
+    ? await readMembership(rpc, contract, query)
     : newMembership(owner ?? contract, kmsRoot, contract);
-  const isAtRisk = isDeployed && isNarrower(listsAfter(wanted, membership), membership);
+  const isAtRisk = isDeployed && isNarrower(applyToAllowlists(desired, membership), membership);
   return {
     kmsRoot,
     isDeployed,
     isRegistered: await reader.isRegistered(contract),
     osImagesRefused: osImages.filter((_, at) => allowed[at] === false),
     membership,
-    spareTokens: await spareTokensFor(rpc, deployment, membership),
+    spareTokens: await findSpareTokens(rpc, deployment, membership),
     balances: new Map(balances),
     running: isAtRisk ? await runningMembers(rpc, deployment) : [],
     contractsMissing: await missingContracts(rpc, deployment),
   };
 }
 
-async function spareTokensFor(
+async function findSpareTokens(
   rpc: Endpoint,
-  deployment: Wanted["deployment"],
+  deployment: DesiredState["deployment"],
   membership: Membership,
 ): Promise<readonly bigint[]> {
   const { holder, count } = tokensWanted(deployment, membership);

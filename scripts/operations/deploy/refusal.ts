@@ -25,24 +25,25 @@ const timelockErrors = [
 ];
 const otherPhase = AbiError.fromAbi(clusterGovernorAbi, "GovernorUnexpectedProposalState");
 
-/** Uses the contract's own words, if a contract refused. */
-export function refusalOf(error: unknown): string {
+/** Uses the contract's own error if the transaction reverted. */
+export function describeTransactionError(error: unknown): string {
   const reason = error instanceof Error ? error.message : String(error);
   const data = error instanceof RpcRefusal ? error.revertData : null;
-  if (data !== null) return `the contract refused: ${phaseText(data) ?? wordsOf(data)}`;
+  if (data !== null)
+    return `the contract refused: ${describePhaseError(data) ?? decodeRevert(data)}`;
   if (!/nonce too low/i.test(reason)) return reason;
-  return "the account has sent something else meanwhile: run this again, it looks first";
+  return "the account has sent something else meanwhile: run this command again, it skips what is already done";
 }
 
-const wordsOf = (data: string) => revertText(data, [...knownErrors, ...timelockErrors]);
+const decodeRevert = (data: string) => revertText(data, [...knownErrors, ...timelockErrors]);
 
-/** Since the proposal was looked at, somebody else or time has moved it on. null: there was another reason. */
-function phaseText(data: string): string | null {
+/** Describes a proposal that changed phase after it was read. Returns null if the revert had another reason. */
+function describePhaseError(data: string): string | null {
   const phaseBytes = 3 * 32;
-  const isIt = data.startsWith(AbiError.getSelector(otherPhase));
-  if (!isIt || data.length !== 2 + 2 * (4 + phaseBytes)) return null;
+  const matches = data.startsWith(AbiError.getSelector(otherPhase));
+  if (!matches || data.length !== 2 + 2 * (4 + phaseBytes)) return null;
   const [, current, expected] = AbiError.decode(otherPhase, data as `0x${string}`);
   const wanted = phases.filter((_, at) => (BigInt(expected) >> BigInt(at)) & 1n);
-  const but = wanted.length === 0 ? "" : `: expected ${wanted.join(" or ")}`;
-  return `the proposal is ${phases[current]} now${but}`;
+  const suffix = wanted.length === 0 ? "" : `: expected ${wanted.join(" or ")}`;
+  return `the proposal is ${phases[current]} now${suffix}`;
 }

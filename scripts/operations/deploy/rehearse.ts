@@ -1,7 +1,6 @@
 /**
  * Rehearses a deployment on a development chain. Everything is real except dstack's KMS, the nodes' wallets, and the
- * release if none is recorded. The files go into a folder of their own. Unless a chain is named, the rehearsal starts
- * one and ends it.
+ * release if none is recorded. The files go into a folder of their own. Unless a chain is named, the rehearsal starts one and stops it.
  */
 import { spawn } from "node:child_process";
 import { readFile, rm, writeFile } from "node:fs/promises";
@@ -23,7 +22,7 @@ import type { Address } from "./deployment.ts";
 
 /** The id of Base, where Phala Cloud has a KMS, so that its files are written too. */
 const chainId = 8_453;
-const answerWithinMs = 10_000;
+const rpcTimeoutMs = 10_000;
 const memberCount = 3;
 
 /** @param deploy called with the options for the rehearsal */
@@ -36,17 +35,17 @@ export async function rehearse(
   const isOwn = options.rpc === "";
   const chain = isOwn ? await startChain() : { url: options.rpc, stop: () => undefined };
   try {
-    const rpc = rpcEndpoint(chain.url, 0, answerWithinMs);
+    const rpc = rpcEndpoint(chain.url, 0, rpcTimeoutMs);
     const kms = await deployDevelopmentKms(rpc, options.osImage);
     const operator = (await viemAt(rpc).getAddresses())[1]?.toLowerCase();
     const { account: _, keystore: __, ...rest } = options;
-    const recorded = await releaseFor(options, dir);
+    const recorded = await chooseRelease(options, dir);
     const result = await deploy({
       gateway: "gateway.example",
       ...(options.device.length === 0 ? { anyDevice: true } : {}),
       ...rest,
       ...recorded,
-      member: { ...madeUpWallets(options.members ?? memberCount), ...options.member },
+      member: { ...placeholderWallets(options.members ?? memberCount), ...options.member },
       values: { RPC_URLS: "https://rpc.example", ...options.values },
       dir,
       kms,
@@ -61,7 +60,9 @@ export async function rehearse(
     const chainText = isOwn ? "its chain is gone" : "its contracts stay on your chain";
     const end = `This was a rehearsal: ${chainText}, and its files are in ${dir}.`;
     const { record } = recorded;
-    const again = isOwn ? [] : [againText({ dir, record, rpc: chain.url, unlocked: operator })];
+    const again = isOwn
+      ? []
+      : [formatContinueHint({ dir, record, rpc: chain.url, unlocked: operator })];
     return { ...result, text: [result.text, [end, ...again].join("\n")].join("\n\n") };
   } finally {
     chain.stop();
@@ -69,13 +70,13 @@ export async function rehearse(
 }
 
 /** The release may be made up, and then only this record has it. */
-function againText({ dir, record, rpc, unlocked = "" }: Again): string {
+function formatContinueHint({ dir, record, rpc, unlocked = "" }: ContinueOptions): string {
   const options = optionsText({ rpc, dataDir: "" }, { unlocked: unlocked as Address });
-  const places = `--dir ${shellWord(dir)} --record ${shellWord(record)}`;
-  return `To go on with it: npx dstack-cluster deploy ${places}${options}`;
+  const pathOptions = `--dir ${shellWord(dir)} --record ${shellWord(record)}`;
+  return `To go on with it: npx dstack-cluster deploy ${pathOptions}${options}`;
 }
 
-type Again = Pick<DeployOptions, "dir" | "record" | "rpc"> & {
+type ContinueOptions = Pick<DeployOptions, "dir" | "record" | "rpc"> & {
   readonly unlocked: string | undefined;
 };
 
@@ -84,15 +85,15 @@ async function startChain(): Promise<{ readonly url: string; readonly stop: () =
   const program = await fetchedFoundryProgram("anvil");
   const anvil = spawn(program, args, { stdio: ["ignore", "pipe", "inherit"] });
   for await (const line of createInterface(anvil.stdout)) {
-    const [, place] = /^Listening on (\S+)/.exec(line) ?? [];
-    if (place === undefined) continue;
+    const [, hostAndPort] = /^Listening on (\S+)/.exec(line) ?? [];
+    if (hostAndPort === undefined) continue;
     anvil.stdout.resume();
-    return { url: `http://${place}`, stop: () => anvil.kill() };
+    return { url: `http://${hostAndPort}`, stop: () => anvil.kill() };
   }
   throw new Error("anvil ended before it listened");
 }
 
-function madeUpWallets(count: number): DeployOptions["member"] {
+function placeholderWallets(count: number): DeployOptions["member"] {
   const numbers = Array.from({ length: count }, (_, at) => at + 1);
   return Object.fromEntries(
     numbers.map((number) => [`node${number}`, `0x${`${number}`.padStart(40, "a")}`]),
@@ -100,18 +101,18 @@ function madeUpWallets(count: number): DeployOptions["member"] {
 }
 
 /** The named release, or the newest. If it is not recorded, makes one up. */
-async function releaseFor(
+async function chooseRelease(
   { release, record }: DeployOptions,
   dir: string,
 ): Promise<Pick<DeployOptions, "release" | "record">> {
   const releases = await readReleases(record);
   const version = release ?? releases.at(-1)?.version ?? "0.0.0-rehearsal";
   if (releases.some((one) => one.version === version)) return { release: version, record };
-  return { release: version, record: await recordMadeUp(dir, version) };
+  return { release: version, record: await recordPlaceholderRelease(dir, version) };
 }
 
 /** Records a release as `dstack-cluster release` does, with an image that nobody built. @returns the record's file */
-export async function recordMadeUp(folder: string, version: string): Promise<string> {
+export async function recordPlaceholderRelease(folder: string, version: string): Promise<string> {
   const digest = `sha256:${"00".repeat(32)}`;
   const image = `registry.example/made-up@${digest}`;
   const composeFile = await readFile(

@@ -1,6 +1,6 @@
 /** Formats transactions and amounts for `deploy`. */
 import * as Value from "ox/Value";
-import { callWords } from "../../contracts/proposal.ts";
+import { formatCallArguments } from "../../contracts/proposal.ts";
 import { columns } from "../../lib/columns.ts";
 import type { Address, Deployment } from "./deployment.ts";
 import type { Membership } from "./membership.ts";
@@ -33,7 +33,7 @@ export function stepsOf(steps: readonly Step[], price: bigint): readonly object[
 }
 
 export function callText({ what, to, data, value }: Step): string {
-  const words = callWords(data);
+  const words = formatCallArguments(data);
   const rows = [["to", to], ...(words === null ? [] : [["call", words]]), ["data", data]];
   return [`${what}:`, ...columns([...rows, ["value", `${value}`]]).map((row) => `  ${row}`)].join(
     "\n",

@@ -2,11 +2,11 @@
 import { z } from "zod";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { evidenceOf } from "../../../node/src/tee/verifyBoot.ts";
-import { membershipReader, type Seat } from "../../contracts/membership.ts";
+import { membershipReader, type RegisteredNode } from "../../contracts/membership.ts";
 import { reasonOf } from "../../lib/failure.ts";
 import { lineTo } from "../verify/node.ts";
 import { type Address, type Deployment, memberName } from "./deployment.ts";
-import type { Run, RunningMember } from "./lists.ts";
+import type { Measurements, RunningMember } from "./lists.ts";
 
 const answerWithinMs = 5_000;
 
@@ -30,7 +30,9 @@ export async function runningMembers(
   );
 }
 
-export async function runOf({ endpoint }: Pick<Seat, "endpoint">): Promise<RunningMember["runs"]> {
+export async function runOf({
+  endpoint,
+}: Pick<RegisteredNode, "endpoint">): Promise<RunningMember["runs"]> {
   const answer = await lineTo(endpoint, answerWithinMs).ask(z.unknown(), "/attestation");
   if (answer.kind === "none") return { unknown: `${endpoint} ${answer.reason}` };
   try {
@@ -40,7 +42,7 @@ export async function runOf({ endpoint }: Pick<Seat, "endpoint">): Promise<Runni
       composeHash: `0x${composeHash ?? ""}`,
       deviceId: `0x${pck.deviceId}`,
       osImageHash: osImageHash === null ? null : `0x${osImageHash}`,
-    } satisfies Run;
+    } satisfies Measurements;
   } catch (error) {
     return { unknown: `${endpoint} ${reasonOf(error)}` };
   }

@@ -13,7 +13,7 @@ import { fetchedFoundryProgram } from "../../lib/foundry.ts";
 import { receiptOf, viemAt } from "../../lib/viem.ts";
 import type { Address } from "./deployment.ts";
 import type { Step } from "./plan.ts";
-import { refusalOf } from "./refusal.ts";
+import { describeTransactionError } from "./refusal.ts";
 
 export type SignerOptions = {
   /** Name of a keystore in Foundry's folder. */
@@ -82,7 +82,7 @@ export async function openSigner(
       }
       if (receipt.status !== "success") {
         // A transaction that was mined before it may be the reason.
-        const why = await viem.call(call).then(() => "", refusalOf);
+        const why = await viem.call(call).then(() => "", describeTransactionError);
         throw new Error(`the transaction ${hash} was mined, and failed${why && `: ${why}`}`);
       }
       return { hash, gasUsed: receipt.gasUsed, price: receipt.effectiveGasPrice };

@@ -1,14 +1,14 @@
 /** Tokens of members that come and go. Their holder lends each to one node. Nothing here asks or sends anything. */
 import * as AbiFunction from "ox/AbiFunction";
 import { membershipAbi } from "../../../node/src/chain/abi/membership.abi.ts";
-import { mintingFor, takingBack } from "../../contracts/tokens.ts";
+import { encodeMint, encodeTakeBack } from "../../contracts/tokens.ts";
 import type { Address } from "./deployment.ts";
-import { gasOf } from "./gas.ts";
+import { gasLimits } from "./gas.ts";
 import type { Membership } from "./membership.ts";
-import type { Step, Wanted } from "./plan.ts";
+import type { DesiredState, Step } from "./plan.ts";
 import { votesOf } from "./votes.ts";
 
-type Deployment = Wanted["deployment"];
+type Deployment = DesiredState["deployment"];
 
 const functions = {
   assign: AbiFunction.fromAbi(membershipAbi, "assign"),
@@ -29,13 +29,13 @@ export function lossSteps(deployment: Deployment, membership: Membership): reado
       const id = nodes.get(wallet)?.tokenId ?? 0n;
       const by = (tokens.find((token) => token.id === id)?.holder ?? owner) as Address;
       const data = AbiFunction.encodeData(functions.retire, [id]);
-      return { what: `ask for the removal of ${wallet}`, by, ...call, data, gas: gasOf.retire };
+      return { what: `ask for the removal of ${wallet}`, by, ...call, data, gas: gasLimits.retire };
     });
   const returns = loansOf(deployment, membership)
     .filter(({ isMember }) => !isMember)
     .map(({ id, wallet, holder }) => {
       const what = `take back token ${id}, of ${wallet}`;
-      return { what, by: holder, ...call, data: takingBack(id), gas: gasOf.assign };
+      return { what, by: holder, ...call, data: encodeTakeBack(id), gas: gasLimits.assign };
     });
   return [...removals, ...returns];
 }
@@ -85,8 +85,8 @@ export function tokenSteps(
       what: `mint token ${id}, for ${name}`,
       by: owner,
       ...call,
-      data: mintingFor(holder, name),
-      gas: gasOf.mint,
+      data: encodeMint(holder, name),
+      gas: gasLimits.mint,
     };
     const isLentLater = wallet === null || (from === "mint" && holder !== owner);
     const lending = isLentLater
@@ -97,7 +97,7 @@ export function tokenSteps(
             by: holder,
             ...call,
             data: AbiFunction.encodeData(functions.assign, [id, wallet]),
-            gas: gasOf.assign,
+            gas: gasLimits.assign,
           },
         ];
     return [...(from === "mint" ? [minting] : []), ...lending];
@@ -144,7 +144,7 @@ function grantsOf(
   const { owner, nodes, staying, tokenCount } = membership;
   const holder = holderOf(deployment, membership);
   const loans = loansOf(deployment, membership).filter((loan) => loan.holder === holder);
-  // A vote to mint may take days, and a removal takes seconds. But the last member stays.
+  // A vote to mint may take days, and a removal takes seconds. But the last member cannot be removed.
   const isAwaited = holder !== owner && staying.some((wallet) => !lost.some((is) => is === wallet));
   const sources = [
     ...loans.filter(({ isMember }) => !isMember).map(({ id }) => ({ id, from: "spare" }) as const),

@@ -1,6 +1,6 @@
 /** The votes that own a deployment's contract, or will: their contracts, and what to propose to them. */
-import { governanceOf, timelockOf } from "../../contracts/governance.ts";
-import { proposeCommand } from "../../contracts/proposal.ts";
+import { computeTimelockAddress, governanceCreations } from "../../contracts/governance.ts";
+import { formatProposeCommand } from "../../contracts/proposal.ts";
 import { optionsText } from "../governance/again.ts";
 import type { Address, Deployment } from "./deployment.ts";
 import type { Membership } from "./membership.ts";
@@ -18,8 +18,8 @@ export type Votes = {
 /** @returns null if an owner alone decides */
 export function votesOf({ contract, founder, contracts }: Governed): Votes | null {
   if (founder === null) return null;
-  const governance = contracts.governance ?? governanceOf(contract, founder)[1].address;
-  return { governance, timelock: timelockOf(governance) };
+  const governance = contracts.governance ?? governanceCreations(contract, founder)[1].address;
+  return { governance, timelock: computeTimelockAddress(governance) };
 }
 
 export type Voter = {
@@ -62,7 +62,7 @@ export function shareOut(voter: Voter, steps: readonly Step[]): Shares {
   if (votes === null || forVotes.length === 0) return { forVotes, others: steps, proposal: [] };
   const proposal = [
     `Votes own the contract: ${forVotes.map(({ what }) => what).join("; ")}. Propose it:`,
-    `  ${proposeCommand(forVotes, optionsOf(voter, votes.governance))}`,
+    `  ${formatProposeCommand(forVotes, optionsOf(voter, votes.governance))}`,
     "Once that is voted for and carried out, run this again: it goes on from there.",
   ];
   return { forVotes, others: steps.filter((step) => !forVotes.includes(step)), proposal };

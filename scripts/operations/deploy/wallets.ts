@@ -14,7 +14,7 @@ import {
 import { UsageError } from "../../lib/command.ts";
 import { lineTo } from "../verify/node.ts";
 import { type Address, address, type Deployment } from "./deployment.ts";
-import { environmentOf } from "./files.ts";
+import { resolveEnvironment } from "./files.ts";
 
 /** By the members' names: a wallet (0x and 40 hex digits) or an instance id (without 0x). */
 export type Given = Readonly<Record<string, string>>;
@@ -79,7 +79,7 @@ async function placeOf(
   name: string,
   instanceId: string | undefined,
 ): Promise<{ readonly url: string } | { readonly why: string }> {
-  const environment = withGatewayDomain(await environmentOf(folder, name, gateway));
+  const environment = withGatewayDomain(await resolveEnvironment(folder, name, gateway));
   const { ENDPOINT = "" } = environment;
   const ids = { instanceId: instanceId ?? "{instanceId}", appId: contract?.slice(2) ?? "{appId}" };
   const url = addressWith(ENDPOINT, ids);

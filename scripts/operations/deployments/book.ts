@@ -1,6 +1,6 @@
 /** Has a cluster run the deployments that an account on its chain decides, such as a DAO. */
 import { deploymentBookAbi } from "../../../node/src/chain/abi/deploymentBook.abi.ts";
-import { deploymentBookOf, findDevelopmentBook } from "../../contracts/deploymentBook.ts";
+import { deploymentBookCreation, findDevelopmentBook } from "../../contracts/deploymentBook.ts";
 import { membershipReader } from "../../contracts/membership.ts";
 import { becomes } from "../../lib/wait.ts";
 import { create } from "../jobs/create.ts";
@@ -26,7 +26,7 @@ export async function followBook(
     throw new Error(`expected --rpc of the cluster's chain ${market.chainId}, got ${chainId}`);
   }
   const owner = chosen ?? (await membershipReader(rpc, market.contract).owner());
-  const creation = deploymentBookOf(market.contract, owner);
+  const creation = deploymentBookCreation(market.contract, owner);
   const development = (await findDevelopmentBook(rpc, market.contract)).address;
   if (creation.address !== development) await leaveUnused(market, development);
   // This comes first: if it is refused, nothing is paid for.

@@ -11,7 +11,7 @@ import { type Result, UsageError } from "../../lib/command.ts";
 import { speakTo } from "../../lib/speakTo.ts";
 import { stopRequested } from "../../lib/stopRequested.ts";
 import { host } from "../../target/ports.ts";
-import { join, listen } from "../connect/tunnel.ts";
+import { listen, pipeSockets } from "../connect/tunnel.ts";
 import type { Cluster } from "./open.ts";
 import { deploymentOf } from "./wait.ts";
 import type { Port } from "./wanted.ts";
@@ -84,8 +84,8 @@ export async function openFront(port: number, look: Look): Promise<Server> {
       return;
     }
     replica.setKeepAlive(true, aliveMs);
-    join(client, replica);
-    join(replica, client);
+    pipeSockets(client, replica);
+    pipeSockets(replica, client);
   }
 
   async function follow(): Promise<void> {

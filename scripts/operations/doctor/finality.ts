@@ -1,7 +1,7 @@
 /** Checks whether a KMS that reads only final blocks, as Phala Cloud's does, has seen all changes. */
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { reasonOf } from "../../lib/failure.ts";
-import { type App, leftText, readFinality } from "../deploy/finality.ts";
+import { type App, formatTimeLeft, readFinality } from "../deploy/finality.ts";
 import { type Diagnosis, doubtful, well } from "./diagnosis.ts";
 
 const check = "finality";
@@ -9,7 +9,7 @@ const check = "finality";
 export async function lookAtFinality(rpc: Endpoint, app: App): Promise<readonly Diagnosis[]> {
   try {
     const { state, lagSeconds } = await readFinality(rpc, app);
-    const lag = leftText(lagSeconds);
+    const lag = formatTimeLeft(lagSeconds);
     if (state === "final") return [well(check, `all changes are final; a new one takes ${lag}`)];
     if (state === "unknown") {
       const found = `changes are final after ${lag}; ${rpc.name} cannot tell if all are`;

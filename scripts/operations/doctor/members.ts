@@ -14,8 +14,8 @@ import { readMemberNames } from "../../lib/memberNames.ts";
 import { viemAt } from "../../lib/viem.ts";
 import { type Address, type Deployment, memberName } from "../deploy/deployment.ts";
 import { dailyGas } from "../deploy/gas.ts";
-import { lackingFor } from "../deploy/lists.ts";
-import { readLists } from "../deploy/membership.ts";
+import { findMissingEntries } from "../deploy/lists.ts";
+import { readAllowlists } from "../deploy/membership.ts";
 import { etherText } from "../deploy/report.ts";
 import { runOf } from "../deploy/running.ts";
 import { openContract } from "../verify/contract.ts";
@@ -117,12 +117,12 @@ async function admission(
   // Then the member does not serve clients either, which has its own line.
   if ("unknown" in runs) return [];
   const { composeHash, deviceId, osImageHash } = runs;
-  const lists = await readLists(rpc, contract, {
+  const lists = await readAllowlists(rpc, contract, {
     composeHashes: [composeHash],
     devices: [deviceId],
     osImages: osImageHash === null ? [] : [osImageHash],
   });
-  const lacking = lackingFor(runs, lists);
+  const lacking = findMissingEntries(runs, lists);
   const check = `${name}: lists`;
   if (lacking.length === 0) return [well(check, "the contract allows what it runs")];
   const remedy = `\`dstack-cluster deploy ${lacking.join(" ")}\` fixes it`;

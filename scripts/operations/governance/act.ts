@@ -2,7 +2,7 @@
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import type { Act, Signing } from "../../commands/governance/cli.ts";
 import { developer } from "../../contracts/deploymentBook.ts";
-import { findDevelopmentGovernance, governanceParts } from "../../contracts/governance.ts";
+import { findDevelopmentGovernance, readGovernanceAddresses } from "../../contracts/governance.ts";
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
 import { viemAt } from "../../lib/viem.ts";
 import { findChain, findLocalCluster } from "../../target/find.ts";
@@ -37,7 +37,7 @@ export async function act(
   const by = where.rpc === undefined ? localSigner(signer) : signer;
   const isDevelopment = where.rpc === undefined || by.unlocked !== undefined;
   if (isDevelopment) await mine(rpc);
-  const at = { rpc, parts: await governanceParts(rpc, address) };
+  const at = { rpc, parts: await readGovernanceAddresses(rpc, address) };
   const price = 2n * (await viemAt(rpc).getGasPrice());
   const signs = await openSigner(by, { rpc, priceMax: price });
   if (act.kind === "vote" && act.sign) {

@@ -3,16 +3,16 @@ import * as AbiFunction from "ox/AbiFunction";
 import * as Value from "ox/Value";
 import { clusterGovernorAbi } from "../../../node/src/chain/abi/governance.abi.ts";
 import { type Endpoint, RpcRefusal } from "../../../node/src/chain/endpoints/rpc.ts";
-import type { GovernanceParts } from "../../contracts/governance.ts";
+import type { GovernanceAddresses } from "../../contracts/governance.ts";
 import { nullIfLacking, viemAt } from "../../lib/viem.ts";
-import { refusalOf } from "../deploy/refusal.ts";
+import { describeTransactionError } from "../deploy/refusal.ts";
 
 const expiry = AbiFunction.fromAbi(clusterGovernorAbi, "EXPIRY");
 
 export type Address = `0x${string}`;
 
 /** One governance, and the endpoint of its chain. */
-export type Governed = { readonly rpc: Endpoint; readonly parts: GovernanceParts };
+export type Governed = { readonly rpc: Endpoint; readonly parts: GovernanceAddresses };
 
 /** @throws ChainError; Error with the contract's reason to refuse */
 export async function ask<const View extends AbiFunction.AbiFunction>(
@@ -25,7 +25,9 @@ export async function ask<const View extends AbiFunction.AbiFunction>(
   const answer = await viemAt(rpc)
     .readContract({ address: contract, abi, functionName: view.name, args: values })
     .catch((error: unknown) => {
-      throw error instanceof RpcRefusal ? new Error(refusalOf(error), { cause: error }) : error;
+      throw error instanceof RpcRefusal
+        ? new Error(describeTransactionError(error), { cause: error })
+        : error;
     });
   return answer as AbiFunction.decodeResult.ReturnType<View>;
 }

@@ -6,7 +6,7 @@ import { eventsByTopic } from "../../../node/src/services/events/abi.ts";
 import type { events } from "../../../node/src/services/events/index.ts";
 import type { Domain } from "../../../node/src/services/typedCall.ts";
 import type { Following } from "../../commands/governance/cli.ts";
-import { findDevelopmentGovernance, governanceParts } from "../../contracts/governance.ts";
+import { findDevelopmentGovernance, readGovernanceAddresses } from "../../contracts/governance.ts";
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
 import { mention } from "../../lib/terminal.ts";
 import { viemAt } from "../../lib/viem.ts";
@@ -38,7 +38,7 @@ export async function follow(
   const rpc = await findChain(where, callMsMax);
   await requireChainOf(cluster, rpc);
   const governance = chosen ?? (await findDevelopmentGovernance(rpc, cluster.contract));
-  const parts = await governanceParts(rpc, governance);
+  const parts = await readGovernanceAddresses(rpc, governance);
   const { call } = createClient({ members, ...(token !== undefined && { token }) }).service<
     typeof events
   >();

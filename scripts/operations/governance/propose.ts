@@ -15,7 +15,7 @@ import { complain } from "../../lib/terminal.ts";
 import { viemAt } from "../../lib/viem.ts";
 import { hasCode } from "../deploy/carryOut.ts";
 import type { Step } from "../deploy/plan.ts";
-import { refusalOf } from "../deploy/refusal.ts";
+import { describeTransactionError } from "../deploy/refusal.ts";
 import { cast } from "../deploy/signer.ts";
 import { type Address, ask, chainTime, type Governed, tokensText } from "./ask.ts";
 import { type Call, startOf } from "./proposals.ts";
@@ -157,7 +157,7 @@ async function requirePossible(calls: readonly Call[], governed: Governed): Prom
     await viemAt(rpc)
       .call({ account: parts.timelock, to, data })
       .catch((error: unknown) => {
-        const problem = `call ${at + 1}, of ${to}, would fail: ${refusalOf(error)}`;
+        const problem = `call ${at + 1}, of ${to}, would fail: ${describeTransactionError(error)}`;
         if (at === 0) throw new Error(problem, { cause: error });
         // The calls before it may be what makes it possible.
         complain(`warning: as things are now, ${problem}`);

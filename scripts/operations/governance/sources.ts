@@ -7,7 +7,7 @@ import {
 } from "../../../node/src/chain/abi/governance.abi.ts";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { timelockEvents } from "../../../node/src/services/governance/proposals.ts";
-import type { GovernanceParts } from "../../contracts/governance.ts";
+import type { GovernanceAddresses } from "../../contracts/governance.ts";
 import { findJobAddresses } from "../../contracts/jobBook.ts";
 import { bookEvents } from "../jobs/book.ts";
 
@@ -37,7 +37,7 @@ const laterEvents = new Set([
   "RewardsPassedOn",
 ]);
 
-export function sourceOf(parts: GovernanceParts, name: Source, isEarlier = false) {
+export function sourceOf(parts: GovernanceAddresses, name: Source, isEarlier = false) {
   const all: readonly EventField[] = followedEvents[name];
   const events = all.filter(
     (event) => !isEarlier || typeof event === "string" || !laterEvents.has(event.name ?? ""),

@@ -4,7 +4,7 @@ import * as AbiFunction from "ox/AbiFunction";
 import { jobBookAbi } from "../../../node/src/chain/abi/jobBook.abi.ts";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { type Proof, proofSchema } from "../../../node/src/runtime/proofs/proof.ts";
-import { versionOf } from "../../contracts/version.ts";
+import { readVersion } from "../../contracts/version.ts";
 import { viemAt } from "../../lib/viem.ts";
 import type { Account } from "./account.ts";
 
@@ -70,7 +70,7 @@ export async function feeLimitOf(rpc: Endpoint, book: string): Promise<number | 
 
 /** Contracts of earlier releases have no version: they take no limit for a fee, and share no reward. */
 export async function hasVersion(rpc: Endpoint, book: string): Promise<boolean> {
-  return (await versionOf(rpc, book, "JobBook")) > 1;
+  return (await readVersion(rpc, book, "JobBook")) > 1;
 }
 
 /** @returns the fee in percent that this job pays if its reward is earned, as it was when the job was funded */

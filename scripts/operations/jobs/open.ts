@@ -2,7 +2,7 @@
 import { randomBytes } from "node:crypto";
 import { RefusedError } from "../../../node/client/errors.ts";
 import { findJobAddresses } from "../../contracts/jobBook.ts";
-import { versionOf } from "../../contracts/version.ts";
+import { readVersion } from "../../contracts/version.ts";
 import { keyIn } from "../../lib/key.ts";
 import { say } from "../../lib/terminal.ts";
 import { findChain, findMembers } from "../../target/find.ts";
@@ -53,7 +53,7 @@ export async function openJobs(where: Where) {
   if (await endow(account, rpc)) say(`a development chain: ${account.address} got 10 ether`);
   const book =
     (await bookFollowedBy(market)) ?? (await findJobAddresses(rpc, market.contract)).jobBook;
-  await versionOf(rpc, book, "JobBook");
+  await readVersion(rpc, book, "JobBook");
   return { market, account, rpc, book, content };
 }
 

@@ -6,7 +6,7 @@ import * as Abi from "ox/Abi";
 import type { Address } from "viem";
 import { clusterStakingAbi } from "../../../node/src/chain/abi/governance.abi.ts";
 import { membershipAbi } from "../../../node/src/chain/abi/membership.abi.ts";
-import { versionOf } from "../../contracts/version.ts";
+import { readVersion } from "../../contracts/version.ts";
 import { nullIfLacking, viemAt } from "../../lib/viem.ts";
 import { type Cluster, type Source, sourceOf } from "./cluster.ts";
 
@@ -39,7 +39,7 @@ export async function planGovernance(
   const [staking, timelock] = [wanted.get("staking")?.address, wanted.get("timelock")?.address];
   if (staking === undefined || timelock === undefined)
     return { governance: null, missing: new Map() };
-  await versionOf(old.rpc, staking, "ClusterStaking");
+  await readVersion(old.rpc, staking, "ClusterStaking");
   const { readContract } = viemAt(old.rpc);
   const contract = { address: staking, abi: clusterStakingAbi };
   const staked = await readContract({ ...contract, functionName: "totalStaked" });

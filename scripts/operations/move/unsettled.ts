@@ -6,7 +6,7 @@ import type { Address } from "viem";
 import { jobBookAbi } from "../../../node/src/chain/abi/jobBook.abi.ts";
 import { isGoingOn, type Phase } from "../../../node/src/services/governance/phases.ts";
 import { findJobAddresses } from "../../contracts/jobBook.ts";
-import { versionOf } from "../../contracts/version.ts";
+import { readVersion } from "../../contracts/version.ts";
 import { viemAt } from "../../lib/viem.ts";
 import { type Cluster, sourceOf } from "./cluster.ts";
 
@@ -36,7 +36,7 @@ export async function findUnsettled(old: Cluster): Promise<Unsettled> {
 async function unpaidJobs({ rpc }: Cluster, address: Address): Promise<readonly string[]> {
   const { getCode, readContract } = viemAt(rpc);
   if ((await getCode({ address })) === undefined) return [];
-  await versionOf(rpc, address, "JobBook");
+  await readVersion(rpc, address, "JobBook");
   const book = { address, abi: jobBookAbi };
   const count = await readContract({ ...book, functionName: "jobCount" });
   async function unpaid(id: bigint): Promise<readonly string[]> {

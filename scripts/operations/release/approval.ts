@@ -7,7 +7,7 @@ import {
   hexText,
   RpcRefusal,
 } from "../../../node/src/chain/endpoints/rpc.ts";
-import { hexAnswer, openOutbox } from "../../contracts/outbox.ts";
+import { fetchQuantity, openOutbox } from "../../contracts/outbox.ts";
 
 export type Change = "add" | "remove";
 
@@ -63,7 +63,7 @@ export function ownerCall(contract: string, change: Change, composeHash: string)
 export async function changeApproval(request: ChangeRequest): Promise<Outcome> {
   const { rpc, contract, change, composeHash, timeoutMs } = request;
   await requireContract(rpc, contract);
-  const chainId = Number(await hexAnswer(rpc, "eth_chainId", []));
+  const chainId = Number(await fetchQuantity(rpc, "eth_chainId", []));
   const wanted = change === "add";
   if ((await isAllowed(rpc, contract, composeHash)) === wanted) return { kind: "already", chainId };
 

@@ -2,7 +2,7 @@
 
 import type { Signer } from "../../../node/src/services/signed.ts";
 import { readText } from "../../../node/src/textFile.ts";
-import { enclaveAt } from "../../contracts/candidates.ts";
+import { openCandidateEnclave } from "../../contracts/candidates.ts";
 import { UsageError } from "../../lib/command.ts";
 import { reasonOf } from "../../lib/failure.ts";
 
@@ -12,7 +12,7 @@ const timeoutMs = 10_000;
 export async function memberAt(endpoint: string, secretFile: string | undefined): Promise<Signer> {
   try {
     const walletSecret = secretFile === undefined ? null : secretIn(secretFile);
-    return (await enclaveAt({ endpoint, timeoutMs, walletSecret })).wallet;
+    return (await openCandidateEnclave({ endpoint, timeoutMs, walletSecret })).wallet;
   } catch (error) {
     throw new UsageError(`--agent ${endpoint}: ${reasonOf(error)}`);
   }

@@ -6,7 +6,7 @@ import { jobBookAbi } from "../../../node/src/chain/abi/jobBook.abi.ts";
 import { reputationBookAbi } from "../../../node/src/chain/abi/reputationBook.abi.ts";
 import { currentBuild } from "../../../scripts/contracts/builds/build.ts";
 import { developer } from "../../../scripts/contracts/deploymentBook.ts";
-import { reputationBookOf } from "../../../scripts/contracts/reputationBook.ts";
+import { reputationBookCreation } from "../../../scripts/contracts/reputationBook.ts";
 import { elsewhere, late, once, type Row, row } from "./row.ts";
 import {
   ask,
@@ -53,7 +53,7 @@ const openBook = once(async () => {
   await soon(walletOf).not.toBeNull();
   const terms = { chainId: 4_242, owner: developer, writer: await walletOf() };
   // Without the salt, which is for the factory.
-  const data = Hex.slice(reputationBookOf(terms, currentBuild).data, 32);
+  const data = Hex.slice(reputationBookCreation(terms, currentBuild).data, 32);
   await secondChain.rpc("eth_sendTransaction", [{ from: developer, data }]);
   await soon(() => secondChain.rpc("eth_getCode", [reputationBook, "latest"])).not.toBe("0x");
   await secondChain.rpc("anvil_setBalance", [terms.writer, Hex.fromNumber(ether)]);

@@ -10,8 +10,8 @@ import { jobBookAbi } from "../../../node/src/chain/abi/jobBook.abi.ts";
 import { addressOf } from "../../../node/src/services/signed.ts";
 import { sortedJson } from "../../../node/src/services/typedCall.ts";
 import { main as doctor } from "../../../scripts/commands/doctor/main.ts";
-import { developer, developmentBookOf } from "../../../scripts/contracts/deploymentBook.ts";
-import { jobAddressesOf } from "../../../scripts/contracts/jobBook.ts";
+import { developer, developmentBookCreation } from "../../../scripts/contracts/deploymentBook.ts";
+import { computeJobAddresses } from "../../../scripts/contracts/jobBook.ts";
 import { receiptOf } from "../../../scripts/lib/viem.ts";
 import { accountOf, endow } from "../../../scripts/operations/jobs/account.ts";
 import { fund } from "../../../scripts/operations/jobs/book.ts";
@@ -104,7 +104,7 @@ export async function upload(text: string): Promise<string> {
   return ((await response.json()) as Json).cid;
 }
 
-export const jobBook = () => jobAddressesOf(cluster.deployment.contract).jobBook;
+export const jobBook = () => computeJobAddresses(cluster.deployment.contract).jobBook;
 
 async function accountFor({ key }: Worker) {
   const account = accountOf(key, chain());
@@ -163,7 +163,7 @@ export const image = `shop@sha256:${"4f".repeat(32)}`;
 
 export function order(name: "deploy" | "setReplicas" | "remove", ...args: unknown[]) {
   const data = AbiFunction.encodeData(AbiFunction.fromAbi(deploymentBookAbi, name), args as never);
-  return transact({ to: developmentBookOf(cluster.deployment.contract).address, data });
+  return transact({ to: developmentBookCreation(cluster.deployment.contract).address, data });
 }
 
 /** @returns the messages, which grow until the test ends */

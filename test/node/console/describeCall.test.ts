@@ -10,7 +10,7 @@ import {
 } from "../../../node/src/chain/abi/governance.abi.ts";
 import { jobBookAbi } from "../../../node/src/chain/abi/jobBook.abi.ts";
 import { membershipAbi } from "../../../node/src/chain/abi/membership.abi.ts";
-import { formerMembershipAbi } from "../../../scripts/contracts/formerFunctions.ts";
+import { legacyMembershipAbi } from "../../../scripts/contracts/formerFunctions.ts";
 
 type Call = { readonly to: string; readonly value: string; readonly data: string };
 // The console is type-checked separately, with the browser's types.
@@ -53,9 +53,9 @@ test.each([
     `Mints the token of the node "node4", for ${someone}`,
   ],
   [membershipAbi, "mint", [someone], `Mints a node's token, for ${someone}`],
-  [formerMembershipAbi, "setMinting", [true, ether], "Lets anyone mint a node's token, for 1 coin"],
-  [formerMembershipAbi, "setMinting", [false, 0n], "Allows minting only by vote"],
-  [formerMembershipAbi, "withdraw", [someone], `Sends the proceeds of minting to ${someone}`],
+  [legacyMembershipAbi, "setMinting", [true, ether], "Lets anyone mint a node's token, for 1 coin"],
+  [legacyMembershipAbi, "setMinting", [false, 0n], "Allows minting only by vote"],
+  [legacyMembershipAbi, "withdraw", [someone], `Sends the proceeds of minting to ${someone}`],
   [membershipAbi, "setAllowAnyDevice", [true], "Allows any device"],
   [membershipAbi, "setAllowAnyDevice", [false], "Allows only the listed devices"],
   [membershipAbi, "setRequireTcbUpToDate", [true], "Requires machines that are up to date"],
@@ -65,13 +65,13 @@ test.each([
     [false],
     "Also accepts machines that are not up to date",
   ],
-  [formerMembershipAbi, "setGateInstances", [true], "Gives keys only to nodes with a token"],
-  [formerMembershipAbi, "setGateInstances", [false], "Gives keys to nodes without a token too"],
+  [legacyMembershipAbi, "setGateInstances", [true], "Gives keys only to nodes with a token"],
+  [legacyMembershipAbi, "setGateInstances", [false], "Gives keys to nodes without a token too"],
   [membershipAbi, "setKmsRoot", [someone], `Trusts keys from the KMS ${someone}`],
   [membershipAbi, "setAppId", [someone], `Trusts keys of the app ${someone}`],
-  [formerMembershipAbi, "addBaseDomain", ["a.org"], 'Allows endpoints under "a.org"'],
+  [legacyMembershipAbi, "addBaseDomain", ["a.org"], 'Allows endpoints under "a.org"'],
   [
-    formerMembershipAbi,
+    legacyMembershipAbi,
     "removeBaseDomain",
     ["a.org"],
     'No longer lists the domain "a.org" for endpoints',

@@ -5,8 +5,11 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { WebSocket, WebSocketServer } from "ws";
 import { withBudget } from "../../../scripts/operations/adapter/budget.ts";
 import { refuse } from "../../../scripts/operations/adapter/fields.ts";
-import { keepLeases } from "../../../scripts/operations/adapter/leases.ts";
-import { paymentsBy, sayHalfPosted } from "../../../scripts/operations/adapter/payments.ts";
+import { createLeaseRenewer } from "../../../scripts/operations/adapter/leases.ts";
+import {
+  createPayments,
+  reportHalfPostedJobs,
+} from "../../../scripts/operations/adapter/payments.ts";
 import { createServer } from "../../../scripts/operations/adapter/server.ts";
 import { listenLocally } from "../../support/servers.ts";
 
@@ -190,7 +193,7 @@ const outgoing = { to: "0xcd", data: "0x", value: 1n } as const;
 
 test("a post is repeated only if nothing was sent, and else the refusal says what became of it", async () => {
   const said: string[] = [];
-  const { once } = paymentsBy(rich, (sentence) => said.push(sentence));
+  const { once } = createPayments(rich, (sentence) => said.push(sentence));
   const post = (name: string, failsAt?: "start" | "end") =>
     once([name], async (account) => {
       if (failsAt === "start") throw new Error("no chain");
@@ -214,7 +217,7 @@ test("a post is repeated only if nothing was sent, and else the refusal says wha
 
 test("a stop waits for a post that is paid, and pays no other", async () => {
   const stopping = new AbortController();
-  const { once, finish } = paymentsBy(withBudget(rich, 100n, stopping.signal), () => undefined);
+  const { once, finish } = createPayments(withBudget(rich, 100n, stopping.signal), () => undefined);
   const described: string[] = [];
   const post = (id: string) =>
     once([], async (account) => {
@@ -237,7 +240,9 @@ test("a start names the jobs that are funded and have no description", async () 
     { id: "c2", kind: null },
     { id: "c3", kind: null, isPostponed: true },
   ];
-  await sayHalfPosted({ address: "0xab", ask: async () => jobs as never }, (one) => said.push(one));
+  await reportHalfPostedJobs({ address: "0xab", ask: async () => jobs as never }, (one) =>
+    said.push(one),
+  );
   expect(said).toEqual([expect.stringContaining("job cancel c2")]);
 });
 
@@ -250,7 +255,7 @@ test("a claim is renewed once in 10 s, also after an outage, until the cluster r
     if (beats === 2) throw new Error("no member answers");
     return beats === 4 ? refuse(409, "job.state", "it is over") : ({ wanted: "run" } as never);
   }
-  const { renew } = keepLeases({ speak }, () => undefined, new AbortController().signal);
+  const { renew } = createLeaseRenewer({ speak }, () => undefined, new AbortController().signal);
   renew("c1", 7);
   renew("c1", 7);
   await vi.advanceTimersByTimeAsync(30_000);

@@ -7,12 +7,18 @@ import {
   currentBuild,
   releasedBuilds,
 } from "../../../scripts/contracts/builds/build.ts";
-import { deploymentBookOf, developer } from "../../../scripts/contracts/deploymentBook.ts";
-import { creationOf, factory } from "../../../scripts/contracts/factory.ts";
-import { governanceOf, governanceParts } from "../../../scripts/contracts/governance.ts";
-import { jobContractsOf } from "../../../scripts/contracts/jobBook.ts";
-import { findReputationBook, reputationBookOf } from "../../../scripts/contracts/reputationBook.ts";
-import { newestVersion, versionOf } from "../../../scripts/contracts/version.ts";
+import { deploymentBookCreation, developer } from "../../../scripts/contracts/deploymentBook.ts";
+import { encodeCreation, factory } from "../../../scripts/contracts/factory.ts";
+import {
+  governanceCreations,
+  readGovernanceAddresses,
+} from "../../../scripts/contracts/governance.ts";
+import { jobContractCreations } from "../../../scripts/contracts/jobBook.ts";
+import {
+  findReputationBook,
+  reputationBookCreation,
+} from "../../../scripts/contracts/reputationBook.ts";
+import { newestVersion, readVersion } from "../../../scripts/contracts/version.ts";
 import { workloadsBytecode } from "../../../scripts/contracts/workloads.bytecode.ts";
 import { type Anvil, startAnvil } from "../../support/anvil.ts";
 import { transact } from "../../support/membership.ts";
@@ -33,11 +39,11 @@ test.for([
   async ([version, build]) => {
     const membership = Hex.padLeft(Hex.fromNumber(version), 20);
     const terms = { chainId: 31_337, owner: developer, writer: membership };
-    const [token, governance] = governanceOf(membership, developer, build.votes.pace, build);
-    const reputationBook = reputationBookOf(terms, build);
+    const [token, governance] = governanceCreations(membership, developer, build.votes.pace, build);
+    const reputationBook = reputationBookCreation(terms, build);
     const created = [
-      ...jobContractsOf(membership, build),
-      deploymentBookOf(membership, developer, build),
+      ...jobContractCreations(membership, build),
+      deploymentBookCreation(membership, developer, build),
       reputationBook,
       token,
       governance,
@@ -45,9 +51,9 @@ test.for([
     for (const { data } of created) await transact(anvil, { from: developer, to: factory, data });
 
     expect(await findReputationBook(rpc, terms)).toEqual(reputationBook);
-    const parts = Object.values(await governanceParts(rpc, governance.address));
+    const parts = Object.values(await readGovernanceAddresses(rpc, governance.address));
     for (const address of [...created.map((each) => each.address), ...parts]) {
-      expect(await versionOf(rpc, address, "contract")).toBe(version);
+      expect(await readVersion(rpc, address, "contract")).toBe(version);
     }
   },
 );
@@ -56,16 +62,16 @@ test("a contract of a later release is refused, with what to do", async () => {
   const later = `0x${"1a".repeat(20)}`;
   // Answers every call with 99.
   await anvil.rpc("anvil_setCode", [later, "0x60635f5260205ff3"]);
-  await expect(governanceParts(rpc, later)).rejects.toThrow(
+  await expect(readGovernanceAddresses(rpc, later)).rejects.toThrow(
     /ClusterGovernance at .* has version 99, .*: run the release that created it/,
   );
 });
 
 test("the list of workloads stays at the address at which released nodes read it", () => {
-  expect(creationOf(workloadsBytecode, Hex.padLeft("0x", 32)).address).toBe(workloadsContract);
+  expect(encodeCreation(workloadsBytecode, Hex.padLeft("0x", 32)).address).toBe(workloadsContract);
 });
 
 test("the governance leaves room in the 49,152 bytes of creation code that a chain allows", () => {
-  const [, { data }] = governanceOf(developer, developer);
+  const [, { data }] = governanceCreations(developer, developer);
   expect(Hex.size(data)).toBeLessThan(49_152 - 1_500);
 });

@@ -7,7 +7,7 @@ import {
   RpcRefusal,
   rpcEndpoint,
 } from "../../../../node/src/chain/endpoints/rpc.ts";
-import { mintingFor } from "../../../../scripts/contracts/tokens.ts";
+import { encodeMint } from "../../../../scripts/contracts/tokens.ts";
 import { type Anvil, startAnvil } from "../../../support/anvil.ts";
 import { deployMembership, transact } from "../../../support/membership.ts";
 
@@ -27,7 +27,7 @@ beforeAll(async () => {
   anvil = await startAnvil();
   const [owner = ""] = await anvil.rpc<readonly string[]>("eth_accounts");
   const mint = (name: string) =>
-    transact(anvil, { from: owner, to: contract, data: mintingFor(owner, name) });
+    transact(anvil, { from: owner, to: contract, data: encodeMint(owner, name) });
   await anvil.rpc("anvil_mine", [120]);
   ({ contract } = await deployMembership(anvil, { kmsRoot: owner, appId: owner, genesisSize: 3 }));
   await mint("node1");

@@ -61,7 +61,7 @@ test("who is removed is asked to leave, and leaves its number unused", () => {
     /one of node1, node2$/,
   );
   const all = optionsOf("--remove", "node1", "--remove", "node2");
-  expect(() => chooseDeployment(before, all, 1)).toThrow(/the last member stays/);
+  expect(() => chooseDeployment(before, all, 1)).toThrow(/the last member cannot be removed/);
 });
 
 test("tokens that vote are given to one account, once", () => {

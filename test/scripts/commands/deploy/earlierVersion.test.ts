@@ -4,11 +4,20 @@ import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import { type Endpoint, rpcEndpoint } from "../../../../node/src/chain/endpoints/rpc.ts";
 import { type Build, releasedBuilds } from "../../../../scripts/contracts/builds/build.ts";
 import { findContracts } from "../../../../scripts/contracts/contracts.ts";
-import { deploymentBookOf, developer } from "../../../../scripts/contracts/deploymentBook.ts";
+import { deploymentBookCreation, developer } from "../../../../scripts/contracts/deploymentBook.ts";
 import { type Creation, factory } from "../../../../scripts/contracts/factory.ts";
-import { governanceOf, timelockOf } from "../../../../scripts/contracts/governance.ts";
-import { jobAddressesOf, jobContractsOf } from "../../../../scripts/contracts/jobBook.ts";
-import { locate, missingContracts } from "../../../../scripts/operations/deploy/contracts.ts";
+import {
+  computeTimelockAddress,
+  governanceCreations,
+} from "../../../../scripts/contracts/governance.ts";
+import {
+  computeJobAddresses,
+  jobContractCreations,
+} from "../../../../scripts/contracts/jobBook.ts";
+import {
+  locateContracts,
+  missingContracts,
+} from "../../../../scripts/operations/deploy/contracts.ts";
 import type { Address, Deployment } from "../../../../scripts/operations/deploy/deployment.ts";
 import { votesOf } from "../../../../scripts/operations/deploy/votes.ts";
 import { type Anvil, startAnvil } from "../../../support/anvil.ts";
@@ -61,15 +70,15 @@ test.for(releasedBuilds().map((build, at) => [at, build] as const))(
   async ([, build]) => {
     const deployment = deploymentOf(Hex.random(20));
     const { contract, founder } = deployment;
-    const jobs = jobContractsOf(contract, build);
-    const votes = governanceOf(contract, founder ?? "", build.votes.pace, build);
+    const jobs = jobContractCreations(contract, build);
+    const votes = governanceCreations(contract, founder ?? "", build.votes.pace, build);
     await create([...jobs, ...votes]);
 
-    const located = await locate(rpc, deployment);
+    const located = await locateContracts(rpc, deployment);
     const [{ address: receiptVerifier }, { address: jobBook }] = jobs;
     const [{ address: token }, { address: governance }] = votes;
     expect(located.contracts).toEqual({ receiptVerifier, jobBook, token, governance });
-    expect(votesOf(located)?.timelock).toBe(timelockOf(governance));
+    expect(votesOf(located)?.timelock).toBe(computeTimelockAddress(governance));
     expect(await missingContracts(rpc, located)).toEqual([]);
   },
 );
@@ -80,11 +89,11 @@ test("what was noted is used, whichever version created it", async () => {
   // From a version that is no longer known.
   const jobBook = released.bytecode.jobBook.replace(/.{4}(?=.{16}$)/, "aaaa") as Hex.Hex;
   const forgotten = { ...released, bytecode: { ...released.bytecode, jobBook } };
-  const created = jobContractsOf(deployment.contract, forgotten);
+  const created = jobContractCreations(deployment.contract, forgotten);
   await create(created);
   const [receiptVerifier, book] = created.map(({ address }) => address);
   const noted = { ...deployment, founder: null, contracts: { receiptVerifier, jobBook: book } };
-  const located = await locate(rpc, noted as typeof deployment);
+  const located = await locateContracts(rpc, noted as typeof deployment);
   expect(located.contracts).toEqual({ receiptVerifier, jobBook: book });
   expect(await missingContracts(rpc, located)).toEqual([]);
 });
@@ -93,8 +102,8 @@ test("what was noted and never created is created by the present version", async
   const deployment = { ...deploymentOf(Hex.random(20)), founder: null };
   const { contract } = deployment;
   const nowhere = { receiptVerifier: Hex.random(20), jobBook: Hex.random(20) };
-  const located = await locate(rpc, { ...deployment, contracts: nowhere });
-  expect(located.contracts).toEqual(jobAddressesOf(contract));
+  const located = await locateContracts(rpc, { ...deployment, contracts: nowhere });
+  expect(located.contracts).toEqual(computeJobAddresses(contract));
   const missing = await missingContracts(rpc, located);
   expect(missing.map(({ kind }) => kind)).toEqual(["receiptVerifier", "jobBook"]);
 });
@@ -103,10 +112,10 @@ test("a development chain that an earlier version set up keeps its contracts", a
   const contract = Hex.random(20);
   const [build] = releasedBuilds() as [Build];
   const [jobs, book] = [
-    jobContractsOf(contract, build),
-    deploymentBookOf(contract, developer, build),
+    jobContractCreations(contract, build),
+    deploymentBookCreation(contract, developer, build),
   ];
-  const votes = governanceOf(contract, developer, build.votes.developmentPace, build);
+  const votes = governanceCreations(contract, developer, build.votes.developmentPace, build);
   await create([...jobs, book, ...votes]);
   expect(await findContracts(rpc, contract)).toEqual({
     contract,

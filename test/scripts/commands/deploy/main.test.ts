@@ -7,7 +7,7 @@ import { lockDirectory } from "../../../../node/src/storage/lock.ts";
 import { main } from "../../../../scripts/commands/deploy/main.ts";
 import { main as governanceCommand } from "../../../../scripts/commands/governance/main.ts";
 import { developer } from "../../../../scripts/contracts/deploymentBook.ts";
-import { governanceParts, pace } from "../../../../scripts/contracts/governance.ts";
+import { pace, readGovernanceAddresses } from "../../../../scripts/contracts/governance.ts";
 import { startAnvil } from "../../../support/anvil.ts";
 import { temporaryFolder } from "../../../support/folders.ts";
 import { patienceMs } from "../../../support/patience.ts";
@@ -56,7 +56,10 @@ test("a rehearsal on one's own chain leaves it there, and says how its votes com
   expect(goneOnWith).toMatchObject({ exitCode: 0, document: { contract } });
 
   // Replaces a vote by its effect.
-  const { timelock } = await governanceParts(rpcEndpoint(anvil.url, 0, patienceMs), governance);
+  const { timelock } = await readGovernanceAddresses(
+    rpcEndpoint(anvil.url, 0, patienceMs),
+    governance,
+  );
   await anvil.rpc("anvil_impersonateAccount", [timelock]);
   await anvil.rpc("anvil_setBalance", [timelock, "0xde0b6b3a7640000"]);
   await anvil.rpc("eth_sendTransaction", [{ from: timelock, to: contract, data: "0x79ba5097" }]);

@@ -8,7 +8,7 @@ import {
   type Deployment,
   writeDeployment,
 } from "../../../../scripts/operations/deploy/deployment.ts";
-import { recordMadeUp } from "../../../../scripts/operations/deploy/rehearse.ts";
+import { recordPlaceholderRelease } from "../../../../scripts/operations/deploy/rehearse.ts";
 import { type Anvil, startAnvil } from "../../../support/anvil.ts";
 import { temporaryFolder } from "../../../support/folders.ts";
 import { deployKms, type Kms } from "../../../support/kms.ts";
@@ -26,7 +26,14 @@ beforeAll(async () => {
 afterAll(() => anvil?.stop());
 
 async function settled(dir: string, by: Address | null, ...args: readonly string[]) {
-  const places = ["--rpc", anvil.url, "--dir", dir, "--record", await recordMadeUp(dir, "1.0.0")];
+  const places = [
+    "--rpc",
+    anvil.url,
+    "--dir",
+    dir,
+    "--record",
+    await recordPlaceholderRelease(dir, "1.0.0"),
+  ];
   const options = parseDeployOptions([...places, ...args]);
   return await resolveOptions(rpcEndpoint(anvil.url, 0, patienceMs), options, by);
 }

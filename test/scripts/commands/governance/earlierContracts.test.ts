@@ -10,8 +10,12 @@ import { rpcEndpoint } from "../../../../node/src/chain/endpoints/rpc.ts";
 import { main } from "../../../../scripts/commands/governance/main.ts";
 import { releasedBuilds } from "../../../../scripts/contracts/builds/build.ts";
 import { developer } from "../../../../scripts/contracts/deploymentBook.ts";
-import { creationOf, factory } from "../../../../scripts/contracts/factory.ts";
-import { governanceOf, governanceParts, pace } from "../../../../scripts/contracts/governance.ts";
+import { encodeCreation, factory } from "../../../../scripts/contracts/factory.ts";
+import {
+  governanceCreations,
+  pace,
+  readGovernanceAddresses,
+} from "../../../../scripts/contracts/governance.ts";
 import { openOutbox } from "../../../../scripts/contracts/outbox.ts";
 import { chainTime, isOfEarlierRelease } from "../../../../scripts/operations/governance/ask.ts";
 import { sourceOf } from "../../../../scripts/operations/governance/sources.ts";
@@ -34,12 +38,12 @@ beforeAll(async () => {
   const outbox = await openOutbox(rpcEndpoint(anvil.url, 0, patienceMs), developer);
   const [build] = releasedBuilds();
   if (build === undefined) throw new Error("no release's build is kept");
-  const [token, votes] = governanceOf(somebody, developer, pace, build);
+  const [token, votes] = governanceCreations(somebody, developer, pace, build);
   const book = AbiConstructor.encode(AbiConstructor.fromAbi(jobBookAbi), {
     bytecode: build.bytecode.jobBook,
     args: [somebody],
   });
-  const createdBook = creationOf(book, salt);
+  const createdBook = encodeCreation(book, salt);
   for (const { data } of [token, votes, createdBook]) {
     await outbox.send("create it", { to: factory, data });
     await outbox.settled(patienceMs);
@@ -119,4 +123,4 @@ test("a reward that members share is its creator's there, a day after the job's 
   expect(await account.balance()).toBeGreaterThan(before + 9n * 10n ** 17n);
 });
 
-const partsOf = () => governanceParts(rpcEndpoint(anvil.url, 0, patienceMs), governance);
+const partsOf = () => readGovernanceAddresses(rpcEndpoint(anvil.url, 0, patienceMs), governance);

@@ -11,10 +11,10 @@ import { main } from "../../../../scripts/commands/governance/main.ts";
 import { developer } from "../../../../scripts/contracts/deploymentBook.ts";
 import { factory } from "../../../../scripts/contracts/factory.ts";
 import {
-  type GovernanceParts,
-  governanceOf,
-  governanceParts,
+  type GovernanceAddresses,
+  governanceCreations,
   pace,
+  readGovernanceAddresses,
 } from "../../../../scripts/contracts/governance.ts";
 import { openOutbox } from "../../../../scripts/contracts/outbox.ts";
 import { type Anvil, startAnvil } from "../../../support/anvil.ts";
@@ -28,7 +28,7 @@ const nobody = `0x${"00".repeat(20)}`;
 let anvil: Anvil;
 let contract: string;
 let governance: string;
-let parts: GovernanceParts;
+let parts: GovernanceAddresses;
 let other: string;
 
 beforeAll(async () => {
@@ -40,12 +40,12 @@ beforeAll(async () => {
   ({ contract } = await deployMembership(anvil, membership));
   const rpc = rpcEndpoint(anvil.url, 0, patienceMs);
   const outbox = await openOutbox(rpc, developer);
-  for (const { data, address } of governanceOf(contract, developer, pace)) {
+  for (const { data, address } of governanceCreations(contract, developer, pace)) {
     await outbox.send("create it", { to: factory, data });
     await outbox.settled(patienceMs);
     governance = address;
   }
-  parts = await governanceParts(rpc, governance);
+  parts = await readGovernanceAddresses(rpc, governance);
   const offer = AbiFunction.fromAbi(membershipAbi, "transferOwnership");
   const data = AbiFunction.encodeData(offer, [parts.timelock]);
   await outbox.send("offer the contract", { to: contract, data });
@@ -299,7 +299,7 @@ test("a stake's reward is claimed, and the stake withdrawn after its cool-down",
 test("`carry --wait` does all that is left after the vote, and says so of a proposal that was defeated", async () => {
   const outbox = await openOutbox(rpcEndpoint(anvil.url, 0, patienceMs), developer);
   const quick = { votingDelay: 1, votingPeriod: 10, delay: 1 };
-  const [, { data, address }] = governanceOf(contract, developer, quick);
+  const [, { data, address }] = governanceCreations(contract, developer, quick);
   await outbox.send("create it", { to: factory, data });
   await outbox.settled(patienceMs);
   const there = ["--rpc", anvil.url, "--governance", address, "--unlocked", developer, "--yes"];

@@ -4,12 +4,12 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import { jobBookAbi } from "../../../../node/src/chain/abi/jobBook.abi.ts";
 import { membershipAbi } from "../../../../node/src/chain/abi/membership.abi.ts";
 import { rpcEndpoint } from "../../../../node/src/chain/endpoints/rpc.ts";
-import { developmentBookOf } from "../../../../scripts/contracts/deploymentBook.ts";
+import { developmentBookCreation } from "../../../../scripts/contracts/deploymentBook.ts";
 import {
-  developmentGovernanceOf,
-  governanceParts,
+  developmentGovernanceCreation,
+  readGovernanceAddresses,
 } from "../../../../scripts/contracts/governance.ts";
-import { jobAddressesOf } from "../../../../scripts/contracts/jobBook.ts";
+import { computeJobAddresses } from "../../../../scripts/contracts/jobBook.ts";
 import { membershipReader } from "../../../../scripts/contracts/membership.ts";
 import { openOutbox } from "../../../../scripts/contracts/outbox.ts";
 import { receiptVerifierAbi } from "../../../../scripts/contracts/receiptVerifier.ts";
@@ -74,7 +74,10 @@ test("the contract is the operator's, and a vote can accept it", async () => {
   const { contract } = await run(1, null);
   const [operator] = await anvil.rpc<readonly string[]>("eth_accounts");
   expect(await ask(contract, AbiFunction.encodeData(questions.owner))).toBe(operator);
-  const { timelock } = await governanceParts(endpoint(), developmentGovernanceOf(contract).address);
+  const { timelock } = await readGovernanceAddresses(
+    endpoint(),
+    developmentGovernanceCreation(contract).address,
+  );
   expect(await ask(contract, AbiFunction.encodeData(questions.pendingOwner))).toBe(timelock);
 });
 
@@ -87,7 +90,7 @@ test("a repeated set-up sends nothing", async () => {
 
 test("a job book is there that asks about this cluster, under the key that proofs are of", async () => {
   const { contract } = await run(3, null);
-  const { jobBook, receiptVerifier } = jobAddressesOf(contract);
+  const { jobBook, receiptVerifier } = computeJobAddresses(contract);
   const verifier = AbiFunction.fromAbi(jobBookAbi, "VERIFIER");
   expect(await ask(jobBook, AbiFunction.encodeData(verifier))).toBe(receiptVerifier);
   const membership = AbiFunction.fromAbi(receiptVerifierAbi, "MEMBERSHIP");
@@ -103,7 +106,7 @@ test("a job book is there that asks about this cluster, under the key that proof
 test("a deployment book is there, and the operator's", async () => {
   const { contract } = await run(3, null);
   const owner = AbiFunction.encodeData(questions.owner);
-  const { address: book } = developmentBookOf(contract);
+  const { address: book } = developmentBookCreation(contract);
   expect(await ask(book, owner)).toBe(await ask(contract, owner));
 });
 

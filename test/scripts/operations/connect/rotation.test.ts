@@ -3,7 +3,7 @@ import { createRotation } from "../../../../scripts/operations/connect/rotation.
 
 function start() {
   const reports: string[] = [];
-  const { update, isLeftOut } = createRotation((sentence) => reports.push(sentence));
+  const { update, isExcluded: isLeftOut } = createRotation((sentence) => reports.push(sentence));
   const check = (a: string | null, b: string | null) => update(new Map(Object.entries({ a, b })));
   return { reports, check, isLeftOut };
 }

@@ -6,11 +6,14 @@ import { join } from "node:path";
 import { createServer, type TLSSocket } from "node:tls";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { createTlsIdentity } from "../../../../node/src/transport/identity.ts";
-import { type Identity, identityIn } from "../../../../scripts/operations/connect/identity.ts";
+import {
+  createIdentityLoader,
+  type Identity,
+} from "../../../../scripts/operations/connect/identity.ts";
 import {
   type Member,
   openTunnel,
-  type Trusted,
+  type TrustedMembers,
 } from "../../../../scripts/operations/connect/tunnel.ts";
 import { pinOf } from "../../../../scripts/operations/verify/channel.ts";
 import { createAuthority } from "../../../support/authority.ts";
@@ -46,7 +49,7 @@ async function startMember(name: string): Promise<Member & { heard: () => number
 
 async function open(
   members: readonly Member[],
-  look: () => Promise<Trusted>,
+  look: () => Promise<TrustedMembers>,
   identity?: () => Identity,
 ) {
   const server = await openTunnel(0, { members, againMs }, look, identity);
@@ -124,9 +127,9 @@ test("members are shown the certificate that the files hold now, until it ends",
     await writeFile(files.key, key);
     return () => writeFile(files.cert, cert);
   };
-  expect(() => identityIn(files)).toThrow("c.pem: there is no such file");
+  expect(() => createIdentityLoader(files)).toThrow("c.pem: there is no such file");
   await (await write("ada"))();
-  const say = await open([await startMember("a")], unasked, identityIn(files));
+  const say = await open([await startMember("a")], unasked, createIdentityLoader(files));
   vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
   onTestFinished(() => void vi.useRealTimers());
   const first = say("1");

@@ -11,7 +11,7 @@ import {
 } from "../../../../node/src/chain/endpoints/rpc.ts";
 import { main } from "../../../../scripts/commands/deploy/main.ts";
 import { readDeployment } from "../../../../scripts/operations/deploy/deployment.ts";
-import { type App, appOf, awaitFinality } from "../../../../scripts/operations/deploy/finality.ts";
+import { type App, awaitFinality, toApp } from "../../../../scripts/operations/deploy/finality.ts";
 import { lookAtFinality } from "../../../../scripts/operations/doctor/finality.ts";
 import { type Anvil, startAnvil } from "../../../support/anvil.ts";
 import { sharedFolder } from "../../../support/folders.ts";
@@ -37,7 +37,7 @@ beforeAll(async () => {
   options = [...(/npx dstack-cluster deploy (.*)$/.exec(text)?.[1]?.split(" ") ?? []), "--yes"];
   const deployment = await readDeployment(join(folder, "rehearsal"));
   if (deployment?.contract == null) throw new Error("nothing was deployed");
-  app = appOf(deployment, deployment.contract, [hashOf("c1"), hashOf("c2")]);
+  app = toApp(deployment, deployment.contract, [hashOf("c1"), hashOf("c2")]);
 });
 
 afterAll(() => anvil?.stop());

@@ -1,15 +1,19 @@
 /** The effects on running members of a change to the contract's lists. */
 import { expect, test } from "vitest";
 import {
-  type Lists,
-  lackingFor,
-  lossesBy,
-  type Run,
+  type Allowlists,
+  findMembersAtRisk,
+  findMissingEntries,
+  type Measurements,
 } from "../../../../scripts/operations/deploy/lists.ts";
 
 const hashOf = (digits: string) => `0x${digits.repeat(32)}` as const;
-const run: Run = { composeHash: hashOf("c1"), deviceId: hashOf("d1"), osImageHash: hashOf("05") };
-const open: Lists = {
+const run: Measurements = {
+  composeHash: hashOf("c1"),
+  deviceId: hashOf("d1"),
+  osImageHash: hashOf("05"),
+};
+const open: Allowlists = {
   composeHashes: [hashOf("c1"), hashOf("c2")],
   allowAnyDevice: true,
   devices: [],
@@ -17,9 +21,10 @@ const open: Lists = {
   osImages: [],
 };
 const node1 = { name: "node1", runs: run };
-const losses = (change: Partial<Lists>) => lossesBy({ ...open, ...change }, open, [node1]);
+const losses = (change: Partial<Allowlists>) =>
+  findMembersAtRisk({ ...open, ...change }, open, [node1]);
 
-test.each<readonly [change: Partial<Lists>, expected: string]>([
+test.each<readonly [change: Partial<Allowlists>, expected: string]>([
   [{ allowAnyDevice: false, devices: [hashOf("d2")] }, `--device ${hashOf("d1")}`],
   [{ restrictsOsImages: true, osImages: [hashOf("06")] }, `--os-image ${hashOf("05")}`],
   [{ composeHashes: [hashOf("c2")] }, `--compose-hash ${hashOf("c1")}`],
@@ -37,14 +42,14 @@ test("lists that get longer, or keep what runs, lose nobody", () => {
 
 test("a member that does not tell what it runs may be lost by a shorter list, and by no other", () => {
   const silent = { name: "node2", runs: { unknown: "no answer" } };
-  expect(lossesBy(open, open, [silent])).toEqual([]);
-  expect(lossesBy({ ...open, composeHashes: [] }, open, [silent])).toEqual([
+  expect(findMembersAtRisk(open, open, [silent])).toEqual([]);
+  expect(findMembersAtRisk({ ...open, composeHashes: [] }, open, [silent])).toEqual([
     expect.stringMatching(/^node2 does not tell what it runs.*--despite-silence$/),
   ]);
 });
 
 test("a machine that measures no OS image passes only while none is listed", () => {
   const unmeasured = { ...run, osImageHash: null };
-  expect(lackingFor(unmeasured, open)).toEqual([]);
-  expect(lackingFor(unmeasured, { ...open, restrictsOsImages: true })).toHaveLength(1);
+  expect(findMissingEntries(unmeasured, open)).toEqual([]);
+  expect(findMissingEntries(unmeasured, { ...open, restrictsOsImages: true })).toHaveLength(1);
 });

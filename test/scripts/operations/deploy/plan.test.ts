@@ -2,11 +2,15 @@
 import * as Hex from "ox/Hex";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { type Endpoint, rpcEndpoint } from "../../../../node/src/chain/endpoints/rpc.ts";
-import { carryOut } from "../../../../scripts/operations/deploy/carryOut.ts";
-import { creationOf } from "../../../../scripts/operations/deploy/creation.ts";
+import { sendSteps } from "../../../../scripts/operations/deploy/carryOut.ts";
+import { encodeMembershipCreation } from "../../../../scripts/operations/deploy/creation.ts";
 import type { Address, Bytes32 } from "../../../../scripts/operations/deploy/deployment.ts";
 import { kmsReader } from "../../../../scripts/operations/deploy/kms.ts";
-import { planOf, type Step, type Wanted } from "../../../../scripts/operations/deploy/plan.ts";
+import {
+  type DesiredState,
+  planDeployment,
+  type Step,
+} from "../../../../scripts/operations/deploy/plan.ts";
 import { readChain } from "../../../../scripts/operations/deploy/readChain.ts";
 import type { Receipt, Signer } from "../../../../scripts/operations/deploy/signer.ts";
 import { votesOf } from "../../../../scripts/operations/deploy/votes.ts";
@@ -34,10 +38,10 @@ beforeAll(async () => {
 afterAll(() => anvil?.stop());
 
 /** A deployment whose contract does not exist yet. */
-async function wantedNow(): Promise<Wanted> {
+async function wantedNow(): Promise<DesiredState> {
   const creation = { salt: Hex.random(32), owner };
   const kmsRoot = await kmsReader(rpc, kms.address as Address).root();
-  const { contract } = creationOf({ ...creation, kmsRoot, genesisSize: 2 });
+  const { contract } = encodeMembershipCreation({ ...creation, kmsRoot, genesisSize: 2 });
   const composeHashes = [hashOf("c1")];
   return {
     composeHashes,
@@ -60,9 +64,9 @@ async function wantedNow(): Promise<Wanted> {
   };
 }
 
-async function missing(wanted: Wanted) {
+async function missing(wanted: DesiredState) {
   const code = await anvil.rpc<string>("eth_getCode", [wanted.deployment.contract, "latest"]);
-  return planOf(wanted, await readChain(rpc, wanted, { isDeployed: code !== "0x", owner }));
+  return planDeployment(wanted, await readChain(rpc, wanted, { isDeployed: code !== "0x", owner }));
 }
 
 /** Signs with the chain's own account instead of a keystore. */
@@ -91,7 +95,7 @@ test("no step costs more than the plan says, nor a third of it, and none is miss
   const signer = chainSigner((step, { gasUsed }) => {
     shares.push([step.what, Number(gasUsed) / Number(step.gas)]);
   });
-  expect(await carryOut(rpc, steps, { signer, tell })).toEqual([]);
+  expect(await sendSteps(rpc, steps, { signer, tell })).toEqual([]);
   expect(shares).toHaveLength(14);
   expect(shares.filter(([, share]) => share > 1 || share < 1 / 3)).toEqual([]);
   expect(await missing(wanted)).toEqual({ steps: [], refusals: [], problems: [], later: [] });
@@ -102,7 +106,7 @@ test("whoever is interrupted after any step goes on with the next one", async ()
   let { steps } = await missing(wanted);
   while (steps.length > 0) {
     const [next, ...rest] = steps;
-    await carryOut(rpc, next === undefined ? [] : [next], { signer: chainSigner(), tell });
+    await sendSteps(rpc, next === undefined ? [] : [next], { signer: chainSigner(), tell });
     steps = (await missing(wanted)).steps;
     expect(steps).toEqual(rest);
   }
@@ -110,8 +114,8 @@ test("whoever is interrupted after any step goes on with the next one", async ()
 
 test("another release adds its compose hash, and only --prune takes the old one off", async () => {
   const wanted = await wantedNow();
-  const whatOf = async (each: Wanted) => (await missing(each)).steps.map(({ what }) => what);
-  await carryOut(rpc, (await missing(wanted)).steps, { signer: chainSigner(), tell });
+  const whatOf = async (each: DesiredState) => (await missing(each)).steps.map(({ what }) => what);
+  await sendSteps(rpc, (await missing(wanted)).steps, { signer: chainSigner(), tell });
   const [old, next] = [hashOf("c1"), hashOf("c2")];
   const deployment = { ...wanted.deployment, composeHashes: [old, next] };
   const rolled = { ...wanted, deployment, composeHashes: [next] };
@@ -124,7 +128,7 @@ test("another release adds its compose hash, and only --prune takes the old one 
 
 test("a spare token is lent before another is minted", async () => {
   const wanted = await wantedNow();
-  await carryOut(rpc, (await missing(wanted)).steps, { signer: chainSigner(), tell });
+  await sendSteps(rpc, (await missing(wanted)).steps, { signer: chainSigner(), tell });
   const members = { ...wanted.deployment.members, node2: walletOf("a2"), node3: null };
   const { steps } = await missing({ ...wanted, deployment: { ...wanted.deployment, members } });
   expect(steps.map(({ what }) => what)).toEqual([
@@ -138,7 +142,7 @@ test("a token of a member that was replaced is taken back, and lent anew", async
   const wanted = await wantedNow();
   const { deployment } = wanted;
   const [old, next] = [walletOf("a1"), walletOf("a3")];
-  await carryOut(rpc, (await missing(wanted)).steps, { signer: chainSigner(), tell });
+  await sendSteps(rpc, (await missing(wanted)).steps, { signer: chainSigner(), tell });
   const members = { node1: next, node2: walletOf("a2") };
   const replaced = { ...wanted, deployment: { ...deployment, members, lost: [old] } };
   const { steps } = await missing(replaced);
@@ -147,7 +151,7 @@ test("a token of a member that was replaced is taken back, and lent anew", async
     `lend token 1 to node1, ${next}`,
     `lend token 2 to node2, ${walletOf("a2")}`,
   ]);
-  expect(await carryOut(rpc, steps, { signer: chainSigner(), tell })).toEqual([]);
+  expect(await sendSteps(rpc, steps, { signer: chainSigner(), tell })).toEqual([]);
   expect(await missing(replaced)).toMatchObject({ steps: [], later: [] });
 });
 
@@ -155,8 +159,8 @@ test("what another owner has to do is left to it", async () => {
   const wanted = await wantedNow();
   const other = walletOf("0f");
   const found = await readChain(rpc, wanted, { isDeployed: false, owner: other });
-  const { steps } = planOf(wanted, found);
-  const left = await carryOut(rpc, steps, { signer: chainSigner(), tell });
+  const { steps } = planDeployment(wanted, found);
+  const left = await sendSteps(rpc, steps, { signer: chainSigner(), tell });
   expect(left).toEqual(steps.filter(({ by }) => by === other));
   const { steps: after } = await missing(wanted);
   expect(after.map(({ by }) => by)).toEqual(left.map(() => owner));
@@ -182,7 +186,7 @@ test("a member that came back with another wallet has its old self removed, once
   );
   const nodes = new Map([[old, { standing: "active", tokenId: 7n }]] as const);
   const whatOf = (staying: readonly Address[]) =>
-    planOf(
+    planDeployment(
       { ...wanted, deployment: replaced },
       { ...found, membership: { ...found.membership, nodes, staying } },
     ).steps.map(({ what }) => what);
@@ -201,7 +205,7 @@ test("a member's removal is asked for by its token's holder, whoever owns the co
     staying: [old],
     tokens: [{ id: 1n, holder, wallet: old, revoked: false }],
   };
-  const { steps } = planOf(gone, { ...found, membership });
+  const { steps } = planDeployment(gone, { ...found, membership });
   expect(steps.find(({ what }) => what.startsWith("ask"))?.by).toBe(holder);
 });
 
@@ -224,7 +228,7 @@ test("no vote is asked for a token while a member that has one is being removed"
     });
     const its = { owner: timelock, tokenCount: 2n, nodes, tokens, staying };
     const membership = { ...found.membership, ...its };
-    const { steps, ...rest } = planOf(replaced, { ...found, membership });
+    const { steps, ...rest } = planDeployment(replaced, { ...found, membership });
     const ofTokens = steps.filter(({ what }) => /token \d|removal/.test(what));
     return { ...rest, steps: ofTokens.map(({ what, by }) => [what, by]) };
   };
@@ -257,7 +261,7 @@ test("a creation that leaves no contract stops all that would follow it", async 
   );
   const sent: string[] = [];
   const signer = chainSigner(({ what }) => sent.push(what));
-  const carried = carryOut(rpc, elsewhere, { signer, tell });
+  const carried = sendSteps(rpc, elsewhere, { signer, tell });
   await expect(carried).rejects.toThrow(
     /^cannot deploy the membership .* shows no contract there$/,
   );

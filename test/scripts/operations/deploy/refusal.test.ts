@@ -2,7 +2,7 @@ import * as AbiError from "ox/AbiError";
 import { expect, test } from "vitest";
 import { clusterGovernorAbi } from "../../../../node/src/chain/abi/governance.abi.ts";
 import { RpcRefusal } from "../../../../node/src/chain/endpoints/rpc.ts";
-import { refusalOf } from "../../../../scripts/operations/deploy/refusal.ts";
+import { describeTransactionError } from "../../../../scripts/operations/deploy/refusal.ts";
 
 const unknown = AbiError.encode(
   AbiError.fromAbi(clusterGovernorAbi, "GovernorNonexistentProposal"),
@@ -12,7 +12,8 @@ const phase = AbiError.fromAbi(clusterGovernorAbi, "GovernorUnexpectedProposalSt
 const expecting = (bits: number) => `0x${bits.toString(16).padStart(64, "0")}` as const;
 
 test("the governor's refusals are told by name, and a proposal's phase in words", () => {
-  const told = (data: string) => refusalOf(new RpcRefusal(3, "custom error 0x", data));
+  const told = (data: string) =>
+    describeTransactionError(new RpcRefusal(3, "custom error 0x", data));
   expect(told(unknown)).toBe("the contract refused: GovernorNonexistentProposal(99)");
   expect(told(AbiError.encode(phase, [99n, 3, expecting(0b10)]))).toBe(
     "the contract refused: the proposal is defeated now: expected open",

@@ -5,7 +5,7 @@ import { text } from "node:stream/consumers";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { rpcEndpoint } from "../../../../node/src/chain/endpoints/rpc.ts";
 import { ballotToSign } from "../../../../node/src/services/governance/ballot.ts";
-import { carryOut } from "../../../../scripts/operations/deploy/carryOut.ts";
+import { sendSteps } from "../../../../scripts/operations/deploy/carryOut.ts";
 import type { Address } from "../../../../scripts/operations/deploy/deployment.ts";
 import type { Step } from "../../../../scripts/operations/deploy/plan.ts";
 import { openSigner, type SignerOptions } from "../../../../scripts/operations/deploy/signer.ts";
@@ -31,7 +31,7 @@ async function signerAt(priceMax = 10n * gwei, by: Partial<SignerOptions> = { un
   const rpc = rpcEndpoint(anvil.url, 0, patienceMs);
   const signer = await openSigner({ ...nobody, ...by }, { rpc, priceMax });
   if (signer === null) throw new Error("nobody signs");
-  const send = () => carryOut(rpc, [step], { signer, tell: () => undefined }).then(() => "sent");
+  const send = () => sendSteps(rpc, [step], { signer, tell: () => undefined }).then(() => "sent");
   return { send };
 }
 

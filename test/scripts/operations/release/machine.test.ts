@@ -12,8 +12,8 @@ import {
   readDeployment,
   writeDeployment,
 } from "../../../../scripts/operations/deploy/deployment.ts";
-import { appComposeFor } from "../../../../scripts/operations/deploy/files.ts";
-import { recordMadeUp } from "../../../../scripts/operations/deploy/rehearse.ts";
+import { buildAppCompose } from "../../../../scripts/operations/deploy/files.ts";
+import { recordPlaceholderRelease } from "../../../../scripts/operations/deploy/rehearse.ts";
 import { openEndsOf } from "../../../../scripts/operations/release/composeHash.ts";
 import { readFurtherServices } from "../../../../scripts/operations/release/furtherServices.ts";
 import { appComposeOfRelease } from "../../../../scripts/operations/release/machine.ts";
@@ -30,7 +30,7 @@ const folder = sharedFolder();
 let record: string;
 
 beforeAll(async () => {
-  record = await recordMadeUp(folder, "1.0.0");
+  record = await recordPlaceholderRelease(folder, "1.0.0");
 });
 
 async function fileOf(text: string): Promise<string> {
@@ -95,7 +95,7 @@ test("deploy keeps the services until --no-with, and app-compose makes the same 
     const options = parseDeployOptions(["--rpc", "http://127.0.0.1:8545", ...args]);
     const decided: Deployment = chooseDeployment(await readDeployment(dir), options, 1);
     await writeDeployment(dir, decided);
-    return (await appComposeFor(record, { ...decided, contract })).text;
+    return (await buildAppCompose(record, { ...decided, contract })).text;
   }
   const urls = `RPC_URLS=${values.RPC_URLS}`;
   const alone = await deploy("--kms", contract, "--release", "1.0.0", "--no-gateway", urls);
