@@ -13,10 +13,10 @@ import { newCommand, type Result, UsageError } from "../lib/command.ts";
 import { reasonOf } from "../lib/failure.ts";
 import { patientEndpoint } from "../lib/patientEndpoint.ts";
 import { viemAt } from "../lib/viem.ts";
-import { hasCode } from "../operations/deploy/carryOut.ts";
 import { confirmAndSend } from "../operations/deploy/confirmAndSend.ts";
 import type { Address } from "../operations/deploy/deployment.ts";
 import type { Step } from "../operations/deploy/plan.ts";
+import { hasCode } from "../operations/deploy/sendSteps.ts";
 import { chainSignsFor, openSigner, type SignerOptions } from "../operations/deploy/signer.ts";
 import { findLocalCluster } from "../target/find.ts";
 

@@ -9,7 +9,7 @@ import { membershipAbi } from "../../node/src/chain/abi/membership.abi.ts";
 import { workloadsAbi } from "../../node/src/chain/abi/workloads.abi.ts";
 import { answerAs, type Endpoint } from "../../node/src/chain/endpoints/rpc.ts";
 import { shellWord } from "../lib/shellWord.ts";
-import { legacyMembershipAbi } from "./formerFunctions.ts";
+import { legacyMembershipAbi } from "./legacyMembershipAbi.ts";
 import { fetchQuantity } from "./outbox.ts";
 
 export type OwnerCall = { readonly to: string; readonly data: `0x${string}` };

@@ -10,7 +10,6 @@ import { reasonOf } from "../../lib/failure.ts";
 import { patientEndpoint } from "../../lib/patientEndpoint.ts";
 import { complain, say } from "../../lib/terminal.ts";
 import { viemAt } from "../../lib/viem.ts";
-import { filterSendable, sendSteps } from "../../operations/deploy/carryOut.ts";
 import { confirm } from "../../operations/deploy/confirm.ts";
 import { locateContracts } from "../../operations/deploy/contracts.ts";
 import { type Address, fileNames, writeDeployment } from "../../operations/deploy/deployment.ts";
@@ -29,6 +28,7 @@ import {
   stepsOf,
   sumOf,
 } from "../../operations/deploy/report.ts";
+import { filterSendable, sendSteps } from "../../operations/deploy/sendSteps.ts";
 import { chainSignsFor, openSigner, type SignerOptions } from "../../operations/deploy/signer.ts";
 import { shareOut } from "../../operations/deploy/votes.ts";
 import { type ClusterValues, secretsIn } from "../../operations/release/appCompose.ts";

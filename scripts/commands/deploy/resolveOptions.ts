@@ -4,7 +4,6 @@ import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { factory } from "../../contracts/factory.ts";
 import { UsageError } from "../../lib/command.ts";
 import { viemAt } from "../../lib/viem.ts";
-import { hasCode } from "../../operations/deploy/carryOut.ts";
 import { chooseDeployment, union } from "../../operations/deploy/chooseDeployment.ts";
 import { encodeMembershipCreation } from "../../operations/deploy/creation.ts";
 import {
@@ -15,6 +14,7 @@ import {
 import { type AppCompose, buildAppCompose } from "../../operations/deploy/files.ts";
 import { kmsReader } from "../../operations/deploy/kms.ts";
 import { registeredMembers } from "../../operations/deploy/running.ts";
+import { hasCode } from "../../operations/deploy/sendSteps.ts";
 import { findWallets } from "../../operations/deploy/wallets.ts";
 import type { DeployOptions } from "./cli.ts";
 

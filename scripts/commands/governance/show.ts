@@ -9,8 +9,8 @@ import {
 import { jobBookAbi } from "../../../node/src/chain/abi/jobBook.abi.ts";
 import { membershipAbi } from "../../../node/src/chain/abi/membership.abi.ts";
 import { printable } from "../../../node/src/runtime/lib/printable.ts";
-import { legacyMembershipAbi } from "../../contracts/formerFunctions.ts";
 import { readGovernanceAddresses } from "../../contracts/governance.ts";
+import { legacyMembershipAbi } from "../../contracts/legacyMembershipAbi.ts";
 import { columns } from "../../lib/columns.ts";
 import { exitCodes, type Result } from "../../lib/command.ts";
 import { etherText } from "../../operations/deploy/report.ts";

@@ -22,8 +22,8 @@ import type { Program } from "../../commands/adapter/cli.ts";
 import { UsageError } from "../../lib/command.ts";
 import { createFailover, type Failover, MemberError } from "../../lib/failover.ts";
 import { reasonOf } from "../../lib/failure.ts";
-import { isLegacyPath, toLegacyResponse } from "./answers.ts";
 import { type Fields, refuse } from "./fields.ts";
+import { isLegacyPath, toLegacyResponse } from "./legacyResponses.ts";
 import type { WriteHandler } from "./writes.ts";
 
 export type ServerOptions = Program & {

@@ -2,10 +2,10 @@
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { exitCodes, type Result } from "../../lib/command.ts";
 import { say } from "../../lib/terminal.ts";
-import { filterSendable, type SendStepsOptions, sendSteps } from "./carryOut.ts";
 import { confirm } from "./confirm.ts";
 import type { Step } from "./plan.ts";
 import { planText, stepsOf } from "./report.ts";
+import { filterSendable, type SendStepsOptions, sendSteps } from "./sendSteps.ts";
 
 export type SendOptions = Pick<SendStepsOptions, "signer"> & {
   /** Wei per gas, the most that is bid. */

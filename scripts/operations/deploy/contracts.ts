@@ -5,8 +5,8 @@ import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { findMissingContracts } from "../../contracts/factory.ts";
 import { findGovernance, type GovernanceContract } from "../../contracts/governance.ts";
 import { findJobContracts, type JobContract } from "../../contracts/jobBook.ts";
-import { hasCode } from "./carryOut.ts";
 import type { Address, Deployment } from "./deployment.ts";
+import { hasCode } from "./sendSteps.ts";
 
 type DeploymentWithContract = Deployment & { readonly contract: Address };
 type Contract = JobContract | GovernanceContract;

@@ -3,8 +3,8 @@ import { membershipAbi } from "../../../node/src/chain/abi/membership.abi.ts";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { membershipReader, type NodeOnChain, type Token } from "../../contracts/membership.ts";
 import { viemAt } from "../../lib/viem.ts";
+import type { Allowlists } from "./allowlists.ts";
 import type { Address, Bytes32 } from "./deployment.ts";
-import type { Allowlists } from "./lists.ts";
 
 /** The lists contain only the entries that were asked about. */
 export type Membership = Allowlists & {

@@ -2,11 +2,11 @@
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { membershipReader } from "../../contracts/membership.ts";
 import { viemAt } from "../../lib/viem.ts";
+import { applyToAllowlists, isNarrower } from "./allowlists.ts";
 import { union } from "./chooseDeployment.ts";
 import { missingContracts } from "./contracts.ts";
 import type { Address } from "./deployment.ts";
 import { kmsReader } from "./kms.ts";
-import { applyToAllowlists, isNarrower } from "./lists.ts";
 import { type Membership, newMembership, readMembership } from "./membership.ts";
 import type { ChainState, DesiredState } from "./plan.ts";
 import { runningMembers } from "./running.ts";

@@ -5,8 +5,8 @@ import { evidenceOf } from "../../../node/src/tee/verifyBoot.ts";
 import { membershipReader, type RegisteredNode } from "../../contracts/membership.ts";
 import { reasonOf } from "../../lib/failure.ts";
 import { lineTo } from "../verify/node.ts";
+import type { Measurements, RunningMember } from "./allowlists.ts";
 import { type Address, type Deployment, memberName } from "./deployment.ts";
-import type { Measurements, RunningMember } from "./lists.ts";
 
 const answerWithinMs = 5_000;
 

@@ -10,7 +10,7 @@ import {
 } from "../../../node/src/chain/abi/governance.abi.ts";
 import { jobBookAbi } from "../../../node/src/chain/abi/jobBook.abi.ts";
 import { membershipAbi } from "../../../node/src/chain/abi/membership.abi.ts";
-import { legacyMembershipAbi } from "../../../scripts/contracts/formerFunctions.ts";
+import { legacyMembershipAbi } from "../../../scripts/contracts/legacyMembershipAbi.ts";
 
 type Call = { readonly to: string; readonly value: string; readonly data: string };
 // The console is type-checked separately, with the browser's types.

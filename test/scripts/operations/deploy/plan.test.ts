@@ -2,7 +2,6 @@
 import * as Hex from "ox/Hex";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { type Endpoint, rpcEndpoint } from "../../../../node/src/chain/endpoints/rpc.ts";
-import { sendSteps } from "../../../../scripts/operations/deploy/carryOut.ts";
 import { encodeMembershipCreation } from "../../../../scripts/operations/deploy/creation.ts";
 import type { Address, Bytes32 } from "../../../../scripts/operations/deploy/deployment.ts";
 import { kmsReader } from "../../../../scripts/operations/deploy/kms.ts";
@@ -12,6 +11,7 @@ import {
   type Step,
 } from "../../../../scripts/operations/deploy/plan.ts";
 import { readChain } from "../../../../scripts/operations/deploy/readChain.ts";
+import { sendSteps } from "../../../../scripts/operations/deploy/sendSteps.ts";
 import type { Receipt, Signer } from "../../../../scripts/operations/deploy/signer.ts";
 import { votesOf } from "../../../../scripts/operations/deploy/votes.ts";
 import { type Anvil, startAnvil } from "../../../support/anvil.ts";

@@ -5,7 +5,7 @@ import {
   findMembersAtRisk,
   findMissingEntries,
   type Measurements,
-} from "../../../../scripts/operations/deploy/lists.ts";
+} from "../../../../scripts/operations/deploy/allowlists.ts";
 
 const hashOf = (digits: string) => `0x${digits.repeat(32)}` as const;
 const run: Measurements = {
