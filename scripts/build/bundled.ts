@@ -13,7 +13,7 @@ import { makeFolder } from "../../node/src/folder.ts";
 import { bundleName } from "../lib/bundles.ts";
 
 const root = join(import.meta.dirname, "../..");
-/** Always the same folder, so that the code that Node.js has compiled stays of use. */
+/** Always the same folder, so that Node.js's compile cache stays valid. */
 const folder = join(root, "node_modules/.cache/bundles");
 const programs = [
   "node/src/main.ts",
@@ -33,7 +33,12 @@ async function bundle(program: string): Promise<void> {
     external: [/\/test\/simulation\//, "pg-native"],
     makeAbsoluteExternalsRelative: false,
     checks: { ineffectiveDynamicImport: false, pluginTimings: false },
-    plugins: [{ name: "places", transform: { filter: { code: "import.meta" }, handler: place } }],
+    plugins: [
+      {
+        name: "places",
+        transform: { filter: { code: "import.meta" }, handler: rewriteModuleUrls },
+      },
+    ],
   });
   const { output } = await build.generate({
     entryFileNames: bundleName(program),
@@ -41,31 +46,34 @@ async function bundle(program: string): Promise<void> {
     comments: false,
   });
   await build.close();
-  for (const file of output) if (file.type === "chunk") replace(file.fileName, file.code);
+  for (const file of output) if (file.type === "chunk") replaceFile(file.fileName, file.code);
 }
 
-/** A module finds its files beside its source, and a program that it starts as a bundle. */
-function place(code: string, path: string): string {
-  const urlOf = (file: string) => JSON.stringify(pathToFileURL(file).href);
+/**
+ * Rewrites `import.meta`, so that a module finds its data files beside its source and starts other programs from their
+ * bundles.
+ */
+function rewriteModuleUrls(code: string, path: string): string {
+  const toUrlLiteral = (file: string) => JSON.stringify(pathToFileURL(file).href);
   const programUrl = (file: string) => {
     const program = relative(root, file);
-    return urlOf(programs.includes(program) ? join(folder, bundleName(program)) : file);
+    return toUrlLiteral(programs.includes(program) ? join(folder, bundleName(program)) : file);
   };
   return code
     .replaceAll("fileURLToPath(import.meta.url)", `fileURLToPath(${programUrl(path)})`)
-    .replaceAll(/new URL\("([^"]+\.ts)", import\.meta\.url\)/g, (_, named: string) => {
-      return `new URL(${programUrl(resolve(dirname(path), named))})`;
+    .replaceAll(/new URL\("([^"]+\.ts)", import\.meta\.url\)/g, (_, target: string) => {
+      return `new URL(${programUrl(resolve(dirname(path), target))})`;
     })
-    .replaceAll("import.meta.url", urlOf(path))
+    .replaceAll("import.meta.url", toUrlLiteral(path))
     .replaceAll("import.meta.dirname", JSON.stringify(dirname(path)))
     .replaceAll("import.meta.main", "false");
 }
 
-/** Another run of tests may be reading the file. */
-function replace(name: string, code: string): void {
-  const fresh = join(folder, `${name}.${process.pid}`);
-  writeFileSync(fresh, code);
-  renameSync(fresh, join(folder, name));
+/** Replaces the file atomically, because another test run may be reading it. */
+function replaceFile(name: string, code: string): void {
+  const temporary = join(folder, `${name}.${process.pid}`);
+  writeFileSync(temporary, code);
+  renameSync(temporary, join(folder, name));
 }
 
 const [command, ...args] = process.argv.slice(2);

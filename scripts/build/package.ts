@@ -1,5 +1,5 @@
 /**
- * Builds `dist/`, which is what the npm package has of the sources: `package.ts`, run by `npm ci` and `npm pack`.
+ * Builds `dist/`, the code that the npm package ships. Run by `npm ci` and `npm pack`.
  *
  * Node.js runs no TypeScript below `node_modules`. So `dist/` mirrors the project's folders in JavaScript, with types
  * for the modules that `package.json` exports.
@@ -22,24 +22,24 @@ const programs = [
   "node/src/testing/inMemory.ts",
 ];
 const template = "scripts/commands/new/template";
-/** Names the sources from which `dist/` was built. */
+/** Holds the hash of the sources from which `dist/` was built. */
 const hashFile = "sources.sha256";
 
 // npm also asks for a build when npx runs a command in a clone, and twice when it installs from git.
-const hash = hashOfSources();
+const hash = hashSources();
 const hashPath = join(output, hashFile);
 if (!existsSync(hashPath) || readFileSync(hashPath, "utf8") !== hash) await replaceOutput();
 
 /** Builds beside the old output, which programs may be reading, and then puts the new one into its place. */
 async function replaceOutput(): Promise<void> {
-  const fresh = await mkdtemp(`${output}.`);
-  const former = `${fresh}.former`;
+  const staging = await mkdtemp(`${output}.`);
+  const previous = `${staging}.former`;
   try {
-    await buildInto(fresh);
-    if (existsSync(output)) await rename(output, former);
-    await rename(fresh, output);
+    await buildInto(staging);
+    if (existsSync(output)) await rename(output, previous);
+    await rename(staging, output);
   } finally {
-    for (const folder of [fresh, former]) await rm(folder, { recursive: true, force: true });
+    for (const folder of [staging, previous]) await rm(folder, { recursive: true, force: true });
   }
 }
 
@@ -48,7 +48,8 @@ async function buildInto(folder: string): Promise<void> {
   // The types are checked by `npm run types`.
   const tsc = "node_modules/typescript/bin/tsc";
   run(tsc, "-p", "tsconfig.package.json", "--noCheck", "--outDir", folder);
-  for (const file of globSync("**/*.d.ts", { cwd: folder })) nameDeclarations(join(folder, file));
+  for (const file of globSync("**/*.d.ts", { cwd: folder }))
+    rewriteDeclarationImports(join(folder, file));
   // `sim` is for work on the protocol: it is not in the package's list of commands.
   await rm(join(folder, "test"), { recursive: true });
   await rm(join(folder, "scripts/commands/sim.js"));
@@ -60,7 +61,7 @@ async function buildInto(folder: string): Promise<void> {
   await chmod(folder, 0o755);
 }
 
-function hashOfSources(): string {
+function hashSources(): string {
   const patterns = ["{node,scripts,simulator,compose}/**", "package.json", "tsconfig*.json"];
   const files = globSync(patterns, { cwd: root, withFileTypes: true })
     .filter((entry) => entry.isFile())
@@ -80,7 +81,7 @@ function run(program: string, ...args: readonly string[]): void {
 }
 
 /** The compiler leaves imports of declarations as they are in the source: `./route.ts`. */
-function nameDeclarations(file: string): void {
+function rewriteDeclarationImports(file: string): void {
   const text = readFileSync(file, "utf8");
   writeFileSync(file, text.replaceAll(/((?:from |import\()"\.[^"\n]+)\.ts"/g, '$1.js"'));
 }

@@ -8,11 +8,11 @@
  */
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { tallyOf } from "./tally.ts";
+import { countTests } from "./tally.ts";
 import { describeSteps, parseSteps, slowestTests } from "./times.ts";
 
 const [folder] = process.argv.slice(2);
-if (folder === undefined) throw new Error("expected the folder with what the checks left");
+if (folder === undefined) throw new Error("expected the folder with the output of the checks");
 
 const steps = parseSteps(readFileSync(join(folder, "steps"), "utf8"));
 console.log(describeSteps(steps));
@@ -21,7 +21,7 @@ if (slowest.length > 0) console.log(["", "The slowest tests:", ...slowest].join(
 
 const failedSteps = steps.filter(({ status }) => status !== 0);
 for (const { command } of failedSteps) console.log(`failed: ${command}`);
-const { passed, failed: failedTests } = tallyOf(readFileSync(join(folder, "output"), "utf8"));
+const { passed, failed: failedTests } = countTests(readFileSync(join(folder, "output"), "utf8"));
 // A step may fail without a failed test: by a wrong type, say, or because no test could be loaded.
 const failed = Math.max(failedTests, failedSteps.length);
 console.log(`${passed} passed, ${failed} failed`);

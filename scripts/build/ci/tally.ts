@@ -4,10 +4,10 @@ import { stripVTControlCharacters } from "node:util";
 export type Tally = { readonly passed: number; readonly failed: number };
 
 /** Sums the totals that each run prints last: `Tests  1 failed | 11 passed (12)`, or forge's. */
-export function tallyOf(output: string): Tally {
+export function countTests(output: string): Tally {
   const tallies = stripVTControlCharacters(output)
     .split("\n")
-    .map((line) => vitestTally(line) ?? forgeTally(line))
+    .map((line) => parseVitestTotals(line) ?? parseForgeTotals(line))
     .filter((tally) => tally !== null);
   return {
     passed: sum(tallies.map(({ passed }) => passed)),
@@ -17,18 +17,18 @@ export function tallyOf(output: string): Tally {
 
 export function isTotalsLine(line: string): boolean {
   const plain = stripVTControlCharacters(line);
-  return (vitestTally(plain) ?? forgeTally(plain)) !== null;
+  return (parseVitestTotals(plain) ?? parseForgeTotals(plain)) !== null;
 }
 
-function vitestTally(line: string): Tally | null {
+function parseVitestTotals(line: string): Tally | null {
   const counts = /^\s*Tests\s+(.*)\(\d+\)\s*$/.exec(line)?.[1];
   if (counts === undefined) return null;
-  const countOf = (outcome: string) =>
+  const parseCount = (outcome: string) =>
     Number(new RegExp(`(\\d+) ${outcome}`).exec(counts)?.[1] ?? 0);
-  return { passed: countOf("passed"), failed: countOf("failed") };
+  return { passed: parseCount("passed"), failed: parseCount("failed") };
 }
 
-function forgeTally(line: string): Tally | null {
+function parseForgeTotals(line: string): Tally | null {
   const match = /(\d+) tests passed, (\d+) failed, \d+ skipped \(\d+ total tests\)/.exec(line);
   return match === null ? null : { passed: Number(match[1]), failed: Number(match[2]) };
 }

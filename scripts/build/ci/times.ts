@@ -34,13 +34,14 @@ export function parseSteps(lines: string): readonly Step[] {
 }
 
 export function describeSteps(steps: readonly Step[]): string {
-  const together = {
+  const total = {
     seconds: sum(steps.map(({ seconds }) => seconds)),
     coreSeconds: sum(steps.map(({ coreSeconds }) => coreSeconds)),
     command: "together",
   };
-  const rows = [...steps, together].map(
-    ({ seconds, coreSeconds, command }) => `${column(seconds)}${column(coreSeconds)}  ${command}`,
+  const rows = [...steps, total].map(
+    ({ seconds, coreSeconds, command }) =>
+      `${formatSeconds(seconds)}${formatSeconds(coreSeconds)}  ${command}`,
   );
   return ["     time    cores", ...rows].join("\n");
 }
@@ -57,10 +58,10 @@ export function slowestTests(reports: readonly string[], count: number): readonl
     )
     .sort((a, b) => b.seconds - a.seconds)
     .slice(0, count)
-    .map(({ seconds, title }) => `${column(seconds)}  ${title}`);
+    .map(({ seconds, title }) => `${formatSeconds(seconds)}  ${title}`);
 }
 
-function column(seconds: number): string {
+function formatSeconds(seconds: number): string {
   return `${seconds.toFixed(0)} s`.padStart(9);
 }
 

@@ -26,76 +26,85 @@ function main(): void {
     stdio: ["ignore", "ignore", "inherit"],
   });
 
-  for (const [path, text] of modules()) {
+  for (const [path, text] of generateModules()) {
     if (values.check) requireCurrent(path, text);
     else writeFileSync(join(root, path), text);
   }
 }
 
-function modules(): readonly (readonly [path: string, text: string])[] {
-  const membership = artefactOf("DstackMembershipNFT");
-  const verifier = artefactOf("ReceiptVerifier");
-  const kms = artefactOf("DevelopmentKms");
-  const workloads = artefactOf("Workloads");
-  const jobBook = artefactOf("JobBook");
-  const reputationBook = artefactOf("ReputationBook");
-  const deploymentBook = artefactOf("DeploymentBook");
+function generateModules(): readonly (readonly [path: string, text: string])[] {
+  const membership = readArtefact("DstackMembershipNFT");
+  const verifier = readArtefact("ReceiptVerifier");
+  const kms = readArtefact("DevelopmentKms");
+  const workloads = readArtefact("Workloads");
+  const jobBook = readArtefact("JobBook");
+  const reputationBook = readArtefact("ReputationBook");
+  const deploymentBook = readArtefact("DeploymentBook");
   const governance = ["ClusterToken", "ClusterStaking", "ClusterGovernor", "ClusterParams"];
   return [
-    generated(
+    formatModule(
       "node/src/chain/abi/governance.abi.ts",
-      governance.map((name) => abiOf(lowerFirst(name), artefactOf(name))).join("\n\n"),
+      governance.map((name) => formatAbi(lowerFirst(name), readArtefact(name))).join("\n\n"),
     ),
-    generated(
+    formatModule(
       "scripts/contracts/governance.bytecode.ts",
       [
-        bytecodeOf("clusterToken", artefactOf("ClusterToken")),
-        abiOf("clusterGovernance", artefactOf("ClusterGovernance")),
-        bytecodeOf("clusterGovernance", artefactOf("ClusterGovernance")),
+        formatBytecode("clusterToken", readArtefact("ClusterToken")),
+        formatAbi("clusterGovernance", readArtefact("ClusterGovernance")),
+        formatBytecode("clusterGovernance", readArtefact("ClusterGovernance")),
       ].join("\n\n"),
     ),
-    generated("node/src/chain/abi/membership.abi.ts", abiOf("membership", membership)),
-    generated("scripts/contracts/membership.bytecode.ts", bytecodeOf("membership", membership)),
-    generated("node/src/chain/abi/workloads.abi.ts", abiOf("workloads", workloads)),
-    generated("scripts/contracts/workloads.bytecode.ts", bytecodeOf("workloads", workloads)),
-    generated("node/src/chain/abi/jobBook.abi.ts", abiOf("jobBook", jobBook)),
-    generated("scripts/contracts/jobBook.bytecode.ts", bytecodeOf("jobBook", jobBook)),
-    generated("node/src/chain/abi/reputationBook.abi.ts", abiOf("reputationBook", reputationBook)),
-    generated(
+    formatModule("node/src/chain/abi/membership.abi.ts", formatAbi("membership", membership)),
+    formatModule(
+      "scripts/contracts/membership.bytecode.ts",
+      formatBytecode("membership", membership),
+    ),
+    formatModule("node/src/chain/abi/workloads.abi.ts", formatAbi("workloads", workloads)),
+    formatModule("scripts/contracts/workloads.bytecode.ts", formatBytecode("workloads", workloads)),
+    formatModule("node/src/chain/abi/jobBook.abi.ts", formatAbi("jobBook", jobBook)),
+    formatModule("scripts/contracts/jobBook.bytecode.ts", formatBytecode("jobBook", jobBook)),
+    formatModule(
+      "node/src/chain/abi/reputationBook.abi.ts",
+      formatAbi("reputationBook", reputationBook),
+    ),
+    formatModule(
       "scripts/contracts/reputationBook.bytecode.ts",
-      bytecodeOf("reputationBook", reputationBook),
+      formatBytecode("reputationBook", reputationBook),
     ),
-    generated("node/src/chain/abi/deploymentBook.abi.ts", abiOf("deploymentBook", deploymentBook)),
-    generated(
+    formatModule(
+      "node/src/chain/abi/deploymentBook.abi.ts",
+      formatAbi("deploymentBook", deploymentBook),
+    ),
+    formatModule(
       "scripts/contracts/deploymentBook.bytecode.ts",
-      bytecodeOf("deploymentBook", deploymentBook),
+      formatBytecode("deploymentBook", deploymentBook),
     ),
-    generated(
+    formatModule(
       "scripts/contracts/receiptVerifier.ts",
-      `${abiOf("receiptVerifier", verifier)}\n\n${bytecodeOf("receiptVerifier", verifier)}`,
+      `${formatAbi("receiptVerifier", verifier)}\n\n${formatBytecode("receiptVerifier", verifier)}`,
     ),
-    generated(
+    formatModule(
       "scripts/contracts/developmentKms.ts",
-      `${abiOf("developmentKms", kms)}\n\n${bytecodeOf("developmentKms", kms)}`,
+      `${formatAbi("developmentKms", kms)}\n\n${formatBytecode("developmentKms", kms)}`,
     ),
   ];
 }
 
 /** A contract that both compiler profiles build may have the profile in its artefact's name. */
-function artefactOf(contract: string): Artefact {
+function readArtefact(contract: string): Artefact {
   const stem = join(root, `contracts/out/${contract}.sol/${contract}`);
   const path = existsSync(`${stem}.default.json`) ? `${stem}.default.json` : `${stem}.json`;
   return JSON.parse(readFileSync(path, "utf8")) as Artefact;
 }
 
 /** One item a line. Signatures would read better, but parsing their types costs the type checker 20 s. */
-function abiOf(name: string, { abi }: Artefact): string {
-  const items = abi.map((item) => `  ${literalOf(item)},\n`);
+function formatAbi(name: string, { abi }: Artefact): string {
+  const items = abi.map((item) => `  ${formatLiteral(item)},\n`);
   return `// biome-ignore format: one item a line\nexport const ${name}Abi = [\n${items.join("")}] as const;`;
 }
 
 /** Leaves out the names of Solidity types, which nobody reads. */
-function literalOf(item: object): string {
+function formatLiteral(item: object): string {
   const json = JSON.stringify(item, (key, value) => (key === "internalType" ? undefined : value));
   return json
     .replaceAll("},{", "}, {")
@@ -103,7 +112,7 @@ function literalOf(item: object): string {
     .replaceAll("}", " }");
 }
 
-function bytecodeOf(name: string, { bytecode }: Artefact): string {
+function formatBytecode(name: string, { bytecode }: Artefact): string {
   return `export const ${name}Bytecode = "${bytecode.object}";`;
 }
 
@@ -111,7 +120,7 @@ function lowerFirst(name: string): string {
   return name.charAt(0).toLowerCase() + name.slice(1);
 }
 
-function generated(path: string, declaration: string): readonly [path: string, text: string] {
+function formatModule(path: string, declaration: string): readonly [path: string, text: string] {
   const header = "// Generated from contracts/src by `npm run contracts:abi`. Do not edit.\n\n";
   const text = execFileSync(biome, ["format", `--stdin-file-path=${path}`], {
     cwd: root,

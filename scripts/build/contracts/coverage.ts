@@ -21,16 +21,16 @@ function main(): void {
     return;
   }
 
-  const rows = rowsOf(stdout).filter(({ file }) => file.startsWith("contracts/src/"));
+  const rows = parseRows(stdout).filter(({ file }) => file.startsWith("contracts/src/"));
   console.table(rows);
-  const covered = rows.every((row) => isWhole(row.lines) && isWhole(row.branches));
+  const covered = rows.every((row) => isFullyCovered(row.lines) && isFullyCovered(row.branches));
   if (covered && rows.length > 0) return;
   console.error("expected every line and branch of contracts/src to be reached by a test");
   process.exitCode = 1;
 }
 
 /** The rows of forge's table: file, lines, statements, branches, functions. */
-function rowsOf(report: string): Row[] {
+function parseRows(report: string): Row[] {
   return report.split("\n").flatMap((line) => {
     const cells = line.split("|").map((cell) => cell.trim());
     const [, file, lines, , branches] = cells;
@@ -38,7 +38,7 @@ function rowsOf(report: string): Row[] {
   });
 }
 
-function isWhole(cell: string): boolean {
+function isFullyCovered(cell: string): boolean {
   return cell.startsWith("100.00%");
 }
 

@@ -12,8 +12,8 @@ export function withoutPassedTests(output: string): string {
 export function parseFailures(output: string): readonly Failure[] {
   const [, ...suites] = output.split(/^Encountered \d+ failing tests? in /m);
   return suites.flatMap((suite) => {
-    const [place = ""] = suite.split("\n");
-    const contract = place.split(":").at(-1);
+    const [location = ""] = suite.split("\n");
+    const contract = location.split(":").at(-1);
     // The calls that broke an invariant stand between the reason and the name.
     const tests = suite.matchAll(
       /^\[FAIL:? ?(.*?)(?:\]|\]?\n[\s\S]*?^) (\w+)\(.*\) \((?:gas|runs): /gm,
@@ -22,7 +22,7 @@ export function parseFailures(output: string): readonly Failure[] {
       // A failed `setUp` or constructor is not a test that forge can select.
       const filter = /^(test|invariant)/.test(test) ? ` --match-test ${test}` : "";
       return {
-        name: `${place} > ${test}`,
+        name: `${location} > ${test}`,
         reason,
         command: `npm run contracts:test -- --match-contract ${contract}${filter}`,
       };

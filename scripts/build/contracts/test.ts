@@ -13,7 +13,7 @@ import { root } from "./tools.ts";
 
 type Step = { readonly title: string; readonly command: string; readonly options: string[] };
 
-// Snapshots are compared and never written here: a dearer call must be a decision.
+// Snapshots are compared and never written here: a higher gas cost must be accepted deliberately.
 const comparedGas = ["--gas-snapshot-check=true", "--gas-snapshot-emit=false"];
 
 const tests = forge("tests", ["test", ...comparedGas, ...process.argv.slice(2)]);
@@ -64,7 +64,7 @@ function forge(title: string, options: string[]): Step {
   return { title, command: foundryProgram("forge"), options };
 }
 
-/** Keeps a step's output in case it fails: on success nobody reads it. */
+/** Captures a step's output, which is printed only if the step fails. */
 function run({ command, options }: Step): Promise<{ passed: boolean; output: string }> {
   return new Promise((resolve, reject) => {
     const child = spawn(command, options, { cwd: root, stdio: ["ignore", "pipe", "pipe"] });

@@ -3,7 +3,7 @@
  * forge gave them, because `.ci/run` adds them up.
  */
 import { stripVTControlCharacters } from "node:util";
-import { isTotalsLine, tallyOf } from "../ci/tally.ts";
+import { countTests, isTotalsLine } from "../ci/tally.ts";
 import type { Failure } from "./events.ts";
 import type { StepResult } from "./runStep.ts";
 
@@ -22,7 +22,7 @@ export function describeFailedTest(script: string, { name }: Failure): string {
 export function describeResult({ script, isPassed, ending, seconds, lines }: StepResult): string {
   const time = `${Math.round(seconds)} s`;
   if (!isPassed) return [`FAIL  ${script} (${time}, ${ending})`, ...lines].join("\n");
-  const totals = lines.filter(isTotalsLine).map((line) => `      ${plain(line)}`);
+  const totals = lines.filter(isTotalsLine).map((line) => `      ${stripFormatting(line)}`);
   return [`ok    ${script} (${time})`, ...totals].join("\n");
 }
 
@@ -34,7 +34,7 @@ export function describeSummary(
 ): string {
   const failedSteps = results.filter(({ isPassed }) => !isPassed);
   const notRun = scripts.slice(results.length);
-  const { passed, failed } = tallyOf(results.flatMap(({ lines }) => lines).join("\n"));
+  const { passed, failed } = countTests(results.flatMap(({ lines }) => lines).join("\n"));
   const tests = passed + failed === 0 ? "" : `: ${passed} tests passed, ${failed} failed`;
   const passedCount = results.length - failedSteps.length;
   return [
@@ -47,7 +47,7 @@ export function describeSummary(
 }
 
 function repeatFailures({ script, ending, lines, failures }: StepResult): readonly string[] {
-  const shown = failures
+  const listed = failures
     .slice(0, failuresMax)
     .flatMap(({ name, reason, command }) => [
       `  ${name}`,
@@ -55,9 +55,9 @@ function repeatFailures({ script, ending, lines, failures }: StepResult): readon
       `    run it alone: ${command}`,
     ]);
   if (failures.length > failuresMax) {
-    shown.push(`  and ${failures.length - failuresMax} more, shown above`);
+    listed.push(`  and ${failures.length - failuresMax} more, shown above`);
   }
-  const details = failures.length > 0 ? shown : excerpt(lines).map((line) => `  ${shorten(line)}`);
+  const details = failures.length > 0 ? listed : excerpt(lines).map((line) => `  ${shorten(line)}`);
   return ["", `FAIL  ${script} (${ending})`, ...details];
 }
 
@@ -66,7 +66,7 @@ function excerpt(lines: readonly string[]): readonly string[] {
   // npm starts each script with two lines that begin with ">".
   const printed = lines
     .filter((line) => !isTotalsLine(line))
-    .map(plain)
+    .map(stripFormatting)
     .filter((line) => line !== "" && !line.startsWith("> "));
   const first = printed.findIndex((line) => errorLine.test(line));
   return first === -1
@@ -74,7 +74,7 @@ function excerpt(lines: readonly string[]): readonly string[] {
     : printed.slice(first, first + excerptLinesMax);
 }
 
-function plain(line: string): string {
+function stripFormatting(line: string): string {
   return stripVTControlCharacters(line).trim();
 }
 

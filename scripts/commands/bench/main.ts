@@ -10,21 +10,21 @@ import { setTimeout as delay } from "node:timers/promises";
 import { makeFolder } from "../../../node/src/folder.ts";
 import {
   describeEtcdVersion,
-  etcdOnPath,
   findEtcd,
+  findEtcdOnPath,
   readEtcdVersion,
   startEtcd,
 } from "../../lab/bench/etcd.ts";
 import { enablePermissions } from "../../lab/bench/gateway.ts";
-import { interruption, rejectOnAbort } from "../../lab/bench/interruption.ts";
-import { startOurs } from "../../lab/bench/ours.ts";
+import { createInterruptSignal, rejectOnAbort } from "../../lab/bench/interruption.ts";
+import { startDstackCluster } from "../../lab/bench/ours.ts";
 import { measureOverload } from "../../lab/bench/overload/measure.ts";
-import { reportOverload } from "../../lab/bench/overload/report.ts";
+import { formatOverload } from "../../lab/bench/overload/report.ts";
 import { kill } from "../../lab/bench/recovery/faults.ts";
 import { measureRecoveries, measureRecovery } from "../../lab/bench/recovery/measure.ts";
-import { reportRecovery } from "../../lab/bench/recovery/report.ts";
+import { formatRecovery } from "../../lab/bench/recovery/report.ts";
 import type { Part } from "../../lab/bench/scale/plan.ts";
-import { reportScale } from "../../lab/bench/scale/report.ts";
+import { formatScale } from "../../lab/bench/scale/report.ts";
 import { runScale } from "../../lab/bench/scale/run.ts";
 import type { Subject } from "../../lab/bench/subject.ts";
 import {
@@ -55,7 +55,7 @@ export async function main(args: readonly string[]): Promise<Result> {
   const options = parseBenchOptions(args);
   const dataDir = join(outputDir, `data-${process.pid}`);
   const subjects: Subject[] = [];
-  const interrupted = interruption();
+  const interrupted = createInterruptSignal();
   try {
     const program = etcdProgram(options);
     const etcd = program === null ? null : { program, version: readEtcdVersion(program) };
@@ -74,7 +74,7 @@ export async function main(args: readonly string[]): Promise<Result> {
 function etcdProgram({ vsEtcd, scale }: BenchOptions): string | null {
   const { PATH: path } = process.env;
   if (vsEtcd) return findEtcd(path);
-  return scale === null ? null : etcdOnPath(path);
+  return scale === null ? null : findEtcdOnPath(path);
 }
 
 /** @param subjects is given those that must be stopped */
@@ -83,7 +83,7 @@ async function run(setup: Setup, subjects: Subject[]): Promise<Result> {
   await makeFolder(dataDir);
   const inPath = options.recovery !== null;
   const { tls } = options;
-  subjects.push(await startOurs(join(dataDir, "ours"), { inPath, tls }));
+  subjects.push(await startDstackCluster(join(dataDir, "ours"), { inPath, tls }));
   if (options.overload !== null) return await overload(subjects[0], setup);
   if (etcd !== null)
     subjects.push(await startEtcd(etcd.program, join(dataDir, "etcd"), { inPath, tls }));
@@ -154,7 +154,7 @@ async function overload(subject: Subject | undefined, setup: Setup): Promise<Res
   if (subject === undefined || times === null) throw new Error("there is nothing to overload");
   await delay(settleMs);
   const figures = await measureOverload(subject, { seconds, warmUp, times });
-  return keep({ overload: figures }, setup, reportOverload(figures));
+  return keep({ overload: figures }, setup, formatOverload(figures));
 }
 
 async function recovery(
@@ -165,7 +165,7 @@ async function recovery(
   await delay(settleMs);
   await warmUp(subjects, setup.options.warmUp);
   const figures = { times, measured: await measureRecoveries(subjects, times, complain) };
-  return keep({ recovery: figures }, setup, reportRecovery(figures));
+  return keep({ recovery: figures }, setup, formatRecovery(figures));
 }
 
 async function scale(setup: Setup, parts: readonly Part[], signal: AbortSignal): Promise<Result> {
@@ -182,7 +182,7 @@ async function scale(setup: Setup, parts: readonly Part[], signal: AbortSignal):
     logDir: join(outputDir, `logs-${process.pid}`),
     signal,
   });
-  const result = keep({ scale: figures }, setup, reportScale(figures));
+  const result = keep({ scale: figures }, setup, formatScale(figures));
   const failed = new Set(figures.failures.map(({ part }) => part));
   if (failed.size === 0) return result;
   const document = { ...result.document, error: `these parts failed: ${[...failed].join(", ")}` };

@@ -1,5 +1,5 @@
 /**
- * Brings container jobs to workers that listen on NATS: `bridge.ts MEMBER NATS_URL [KEY_FILE]`.
+ * Forwards container jobs to workers that listen on NATS: `bridge.ts MEMBER NATS_URL [KEY_FILE]`.
  *
  * To the cluster the bridge is the worker: it has the key, claims jobs, keeps their leases and submits their results.
  */
@@ -26,8 +26,8 @@ const market = await openMarket({
   contract: null,
 });
 const subject = `jobs.dispatch.${market.address}`;
-const leaving = new AbortController();
-for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => leaving.abort());
+const shutdown = new AbortController();
+for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => shutdown.abort());
 say(`jobs go to ${subject}`);
 await work({
   market,
@@ -38,7 +38,7 @@ await work({
   minReward: 0n,
   policy: null,
   jobsMax: null,
-  finishing: leaving.signal,
-  leaving: leaving.signal,
+  finishing: shutdown.signal,
+  leaving: shutdown.signal,
   say,
 });

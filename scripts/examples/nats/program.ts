@@ -1,5 +1,5 @@
 /**
- * Has a job done by a worker that listens on NATS. That worker gets `{jobId, dockerImage, inputFileCID}` and more,
+ * Runs a job on a worker that listens on NATS. That worker gets `{jobId, dockerImage, inputFileCID}` and more,
  * fetches the inputs from `/ipfs/CID` at any member, and replies `{exitCode, output, files}`, with each file in base64.
  */
 import { writeFile } from "node:fs/promises";
@@ -25,8 +25,8 @@ export function natsProgram(server: string, subject: string): Program {
     const { id: jobId, image: dockerImage, inputs, command } = description;
     if (Object.keys(env).length > 0) throw new Error("secret variables are not sent over NATS");
     const message = { jobId, dockerImage, inputFileCID: inputs[0] ?? "", inputs, command };
-    const answer = await request(server, subject, JSON.stringify(message), signal);
-    const { files, ...ended } = reply.parse(JSON.parse(answer));
+    const response = await request(server, subject, JSON.stringify(message), signal);
+    const { files, ...ended } = reply.parse(JSON.parse(response));
     for (const path of resultPaths.parse(Object.keys(files))) {
       await makeFolder(dirname(join(output, path)));
       await writeFile(join(output, path), files[path] ?? "", "base64");
@@ -41,7 +41,7 @@ export function natsProgram(server: string, subject: string): Program {
       return {
         ended: run(task, signal).catch((error) => ({ exitCode: 1, output: reasonOf(error) })),
         progress: () => undefined,
-        // The message has no word for a pause.
+        // The message format does not support pausing.
         pause: async () => undefined,
         stop: async () => stopping.abort(),
       };

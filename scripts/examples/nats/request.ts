@@ -5,7 +5,7 @@ import { connect } from "node:net";
 /**
  * @param server such as nats://user:password@localhost:4222
  * @returns the first reply
- * @throws Error if the server refuses or goes away, or nobody has subscribed to the subject
+ * @throws Error if the server rejects the request or disconnects, or nobody has subscribed to the subject
  */
 export async function request(
   server: string,
@@ -17,7 +17,7 @@ export async function request(
   const socket = connect({ host: hostname, port: Number(port || 4222), signal });
   const inbox = `_INBOX.${randomUUID()}`;
   const [user, pass] = [username, password].map(decodeURIComponent);
-  // With the last two, the server answers by a message of headers alone if nobody has subscribed.
+  // With the last two options, the server responds with a headers-only message if there is no subscriber.
   const options = { user, pass, verbose: false, headers: true, no_responders: true };
   socket.write(`CONNECT ${JSON.stringify(options)}\r\nSUB ${inbox} 1\r\n`);
   socket.write(`PUB ${subject} ${inbox} ${Buffer.byteLength(text)}\r\n${text}\r\n`);

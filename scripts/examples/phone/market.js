@@ -12,11 +12,11 @@ export const newKey = () => bytesToHex(secp256k1.utils.randomPrivateKey());
 
 /** @param key 64 hex digits */
 export async function openMarket(key) {
-  const { chain } = await ask("/status");
+  const { chain } = await fetchJson("/status");
   const domain = { chainId: chain.id, contract: chain.contract };
   const address = `0x${bytesToHex(keccak(secp256k1.getPublicKey(key, false).slice(1)).slice(-20))}`;
   const sign = (call) => {
-    const signature = secp256k1.sign(hashOf(typedCall(domain, call)), key);
+    const signature = secp256k1.sign(hashTypedData(typedCall(domain, call)), key);
     return `0x${signature.toCompactHex()}${(27 + signature.recovery).toString(16)}`;
   };
   let nonce = 0;
@@ -24,29 +24,29 @@ export async function openMarket(key) {
   return {
     address,
     /** Calls go one after another, because nonces have to grow. */
-    speak(path, body = {}) {
-      const answer = queue.then(() => {
+    signedCall(path, body = {}) {
+      const response = queue.then(() => {
         nonce = Math.max(nonce + 1, Date.now());
         const signature = sign({ route: `POST ${path}`, body, nonce });
         const signed = JSON.stringify({ ...body, by: address, nonce, signature });
-        return ask(path, {
+        return fetchJson(path, {
           method: "POST",
           headers: { "content-type": "application/json" },
           body: signed,
         });
       });
-      queue = answer.catch(() => undefined);
-      return answer;
+      queue = response.catch(() => undefined);
+      return response;
     },
-    offers: () => ask(`/api/v1/jobs/available?worker=${address}`),
+    offers: () => fetchJson(`/api/v1/jobs/available?worker=${address}`),
     async download(cid) {
       const bytes = new Uint8Array(await (await send(`/ipfs/${cid}`)).arrayBuffer());
-      if (cidOf(bytes) !== cid)
-        throw new Error(`the cluster answered with another file than ${cid}`);
+      if (computeCid(bytes) !== cid)
+        throw new Error(`the cluster returned a file that does not match ${cid}`);
       return bytes;
     },
     async upload(bytes) {
-      const cid = cidOf(bytes);
+      const cid = computeCid(bytes);
       const signature = sign({ route: "POST /api/v1/content", body: { cid }, nonce: 0 });
       await send(`/api/v1/content?by=${address}&signature=${signature}`, {
         method: "POST",
@@ -57,7 +57,7 @@ export async function openMarket(key) {
   };
 }
 
-const ask = async (path, init) => (await send(path, init)).json();
+const fetchJson = async (path, init) => (await send(path, init)).json();
 
 /** @throws Error with the `status` of a refusal */
 async function send(path, init) {
@@ -68,7 +68,7 @@ async function send(path, init) {
 }
 
 /** The hash of EIP-712. */
-function hashOf({ domain, message }) {
+function hashTypedData({ domain, message }) {
   const text = (value) => keccak(utf8ToBytes(value));
   const word = (value) => hexToBytes(BigInt(value).toString(16).padStart(64, "0"));
   const struct = (type, ...fields) => keccak(concatBytes(text(type), ...fields));
@@ -87,7 +87,7 @@ function hashOf({ domain, message }) {
 }
 
 /** Version 1, raw bytes, SHA-256, in base32. */
-function cidOf(bytes) {
+function computeCid(bytes) {
   if (bytes.length > fileBytesMax) throw new Error("this page handles only files of up to 256 KiB");
   const bits = [1, 0x55, 0x12, 32, ...sha256(bytes)].map((byte) =>
     byte.toString(2).padStart(8, "0"),

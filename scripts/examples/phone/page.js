@@ -2,33 +2,33 @@
 import { newKey, openMarket } from "/market.js";
 
 const capabilities = { cpu: 1, memoryMb: 512, docker: false, wasm: true };
-const [lookMs, beatMs, listedMax] = [1_000, 10_000, 20];
+const [pollIntervalMs, heartbeatIntervalMs, listedMax] = [1_000, 10_000, 20];
 const [button, status, list, keyText] = ["button", "[role=status]", "ol", "code"].map((selector) =>
   document.querySelector(selector),
 );
-const say = (sentence) => {
+const showStatus = (sentence) => {
   status.textContent = sentence;
 };
 
 localStorage.workerKey ??= newKey();
 keyText.textContent = `0x${localStorage.workerKey}`;
-const pause = () => new Promise((resolve) => setTimeout(resolve, lookMs));
+const pause = () => new Promise((resolve) => setTimeout(resolve, pollIntervalMs));
 let market;
 while (market === undefined) {
   market = await openMarket(localStorage.workerKey).catch((error) => {
-    say(`The cluster does not answer yet: ${error.message}`);
+    showStatus(`The cluster is not reachable yet: ${error.message}`);
     return pause();
   });
 }
-say("");
+showStatus("");
 
-let isWanted = false;
+let isEnabled = false;
 let working = new AbortController();
 let ended = Promise.resolve();
 button.disabled = false;
 button.onclick = () => {
-  isWanted = !isWanted;
-  button.textContent = isWanted ? "Stop" : "Start";
+  isEnabled = !isEnabled;
+  button.textContent = isEnabled ? "Stop" : "Start";
   update();
 };
 document.onvisibilitychange = update;
@@ -37,62 +37,63 @@ function update() {
   working.abort();
   working = new AbortController();
   const { signal } = working;
-  if (isWanted && !document.hidden) ended = ended.then(() => workUntil(signal));
+  if (isEnabled && !document.hidden) ended = ended.then(() => workUntil(signal));
 }
 
 async function workUntil(signal) {
   // Keeps the screen on. Browsers offer that only over HTTPS.
   const lock = await navigator.wakeLock?.request().catch(() => undefined);
-  const beat = (free) => market.speak("/api/v1/workers/heartbeat", { free }).catch(() => undefined);
-  const beating = setInterval(() => beat(true), beatMs);
+  const sendHeartbeat = (free) =>
+    market.signedCall("/api/v1/workers/heartbeat", { free }).catch(() => undefined);
+  const heartbeatTimer = setInterval(() => sendHeartbeat(true), heartbeatIntervalMs);
   for (let isRegistered = false; !signal.aborted; ) {
     try {
-      if (!isRegistered) await market.speak("/api/v1/workers/register", { capabilities });
+      if (!isRegistered) await market.signedCall("/api/v1/workers/register", { capabilities });
       isRegistered = true;
-      say(`${market.address} waits for a job.`);
+      showStatus(`${market.address} waits for a job.`);
       // Secret variables are for workers that can open them.
       const offer = (await market.offers()).find(({ env }) => env === null);
-      if (offer !== undefined) note(`${offer.id}: ${await attempt(offer.id, signal)}`);
+      if (offer !== undefined) addLogEntry(`${offer.id}: ${await attempt(offer.id, signal)}`);
     } catch (error) {
       isRegistered = false;
-      say(error.message);
+      showStatus(error.message);
     }
     await pause();
   }
-  clearInterval(beating);
-  await Promise.all([beat(false), lock?.release()]);
-  say("Stopped.");
+  clearInterval(heartbeatTimer);
+  await Promise.all([sendHeartbeat(false), lock?.release()]);
+  showStatus("Stopped.");
 }
 
-function note(sentence) {
+function addLogEntry(sentence) {
   list.prepend(Object.assign(document.createElement("li"), { textContent: sentence }));
   list.children[listedMax]?.remove();
 }
 
 /** @returns what became of the job */
-async function attempt(id, leaving) {
-  const { fence, leaseMs, job } = await market.speak(`/api/v1/jobs/${id}/claim`);
-  const tell = (act, more) => market.speak(`/api/v1/jobs/${id}/${act}`, { fence, ...more });
+async function attempt(id, shutdown) {
+  const { fence, leaseMs, job } = await market.signedCall(`/api/v1/jobs/${id}/claim`);
+  const report = (act, more) => market.signedCall(`/api/v1/jobs/${id}/${act}`, { fence, ...more });
   const stopping = new AbortController();
   const renewing = setInterval(async () => {
-    const { wanted } = await tell("heartbeat", { state: "running" }).catch((error) => ({
+    const { wanted } = await report("heartbeat", { state: "running" }).catch((error) => ({
       wanted: error.status < 429 ? "stop" : "run",
     }));
     // A Web Worker cannot pause, so a paused job is given back too.
     if (wanted !== "run") stopping.abort();
   }, leaseMs / 3);
-  const signal = AbortSignal.any([leaving, stopping.signal]);
+  const signal = AbortSignal.any([shutdown, stopping.signal]);
   try {
-    say(`Works at ${id}.`);
+    showStatus(`Works at ${id}.`);
     const { exitCode, output, files } = await run(job, signal);
-    // The output of a failure is not sent: its creator would have the answer for free.
+    // The output of a failure is not sent: its creator would have the result for free.
     if (exitCode !== 0) throw new Error(`exit code ${exitCode}`);
     const result = [];
     for (const [, bytes] of files) result.push(await market.upload(bytes));
-    await tell("complete", { result, names: files.map(([path]) => path), exitCode, output });
+    await report("complete", { result, names: files.map(([path]) => path), exitCode, output });
     return "done";
   } catch (error) {
-    await (signal.aborted ? tell("release") : tell("fail", { error: error.message }));
+    await (signal.aborted ? report("release") : report("fail", { error: error.message }));
     return signal.aborted ? "given back" : `failed: ${error.message}`;
   } finally {
     clearInterval(renewing);

@@ -25,7 +25,7 @@ async function run({ module, args, inputs }) {
     new OpenFile(new File([])),
     new ConsoleStdout(print),
     new ConsoleStdout(print),
-    new PreopenDirectory("/inputs", treeOf(inputs)),
+    new PreopenDirectory("/inputs", buildTree(inputs)),
     new PreopenDirectory("/output", written),
   ];
   const wasi = new WASI(["module", ...args], [], files, { debug: false });
@@ -36,10 +36,10 @@ async function run({ module, args, inputs }) {
   };
   const { instance } = await WebAssembly.instantiate(module, imports);
   const exitCode = wasi.start(instance);
-  return { exitCode, output, files: filesIn(written) };
+  return { exitCode, output, files: listFiles(written) };
 }
 
-function treeOf(inputs) {
+function buildTree(inputs) {
   const root = new Map();
   for (const [path, bytes] of inputs) {
     const names = path.split("/");
@@ -54,7 +54,7 @@ function treeOf(inputs) {
 }
 
 /** @returns pairs of a path and its bytes, sorted by path */
-function filesIn(folder) {
+function listFiles(folder) {
   const entries = [...folder];
   // The list grows during the loop. A module can link a folder into itself, so the loop has a bound.
   for (const [path, entry] of entries) {

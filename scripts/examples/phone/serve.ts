@@ -1,8 +1,8 @@
 /**
  * Serves a page with which a browser does wasm jobs while it is open: `serve.ts MEMBER [PORT] [HOST]`.
  *
- * It also passes a worker's calls on to the member, so the cluster needs no `CORS_ORIGINS`, and a phone can work for a
- * local cluster. It passes on nothing else: without permissions, whoever reaches a member may do everything.
+ * It also forwards a worker's calls to the member, so the cluster needs no `CORS_ORIGINS`, and a phone can work for a
+ * local cluster. It forwards nothing else, because without permissions anyone who reaches a member has full access.
  */
 import { readFile } from "node:fs/promises";
 import { stripTypeScriptTypes } from "node:module";
@@ -19,15 +19,15 @@ if (!URL.canParse(member) || !/^\d+$/.test(port)) {
 }
 
 const script = { "content-type": "text/javascript" };
-const here = (path: string) => readFile(new URL(path, import.meta.url), "utf8");
+const readAsset = (path: string) => readFile(new URL(path, import.meta.url), "utf8");
 const app = new Hono().use(bodyLimit({ maxSize: 1_048_576 }));
 
-app.get("/", async (c) => c.html(await here("index.html")));
+app.get("/", async (c) => c.html(await readAsset("index.html")));
 for (const name of ["page.js", "market.js", "run.js"]) {
-  app.get(`/${name}`, async (c) => c.body(await here(name), 200, script));
+  app.get(`/${name}`, async (c) => c.body(await readAsset(name), 200, script));
 }
 app.get("/typedCall.js", async (c) => {
-  const source = await here("../../../node/src/services/typedCall.ts");
+  const source = await readAsset("../../../node/src/services/typedCall.ts");
   return c.body(stripTypeScriptTypes(source), 200, script);
 });
 for (const name of ["@noble/curves", "@noble/hashes", "@bjorn3/browser_wasi_shim"]) {
@@ -42,32 +42,32 @@ for (const name of ["@noble/curves", "@noble/hashes", "@bjorn3/browser_wasi_shim
 const id = ":id{[cj]\\d+}";
 const reads = ["/status", "/api/v1/jobs/available", "/ipfs/:cid{\\w+}"];
 const writes = [
-  ...["register", "heartbeat"].map((act) => `/api/v1/workers/${act}`),
+  ...["register", "heartbeat"].map((action) => `/api/v1/workers/${action}`),
   ...["claim", "heartbeat", "complete", "fail", "release"].map(
-    (act) => `/api/v1/jobs/${id}/${act}`,
+    (action) => `/api/v1/jobs/${id}/${action}`,
   ),
   "/api/v1/content",
 ];
-for (const path of reads) app.get(path, passOn);
-for (const path of writes) app.post(path, passOn);
+for (const path of reads) app.get(path, forward);
+for (const path of writes) app.post(path, forward);
 
-async function passOn({ req }: Context): Promise<Response> {
+async function forward({ req }: Context): Promise<Response> {
   const { pathname, search } = new URL(req.url);
   const { method } = req;
   const type = req.header("content-type") ?? "application/octet-stream";
-  const sent = method === "POST" && {
+  const payload = method === "POST" && {
     body: await req.arrayBuffer(),
     headers: { "content-type": type },
   };
-  const answer = await fetch(new URL(pathname + search, member), { method, ...sent }).catch(() =>
-    Response.json({ detail: "the member does not answer" }, { status: 502 }),
+  const response = await fetch(new URL(pathname + search, member), { method, ...payload }).catch(
+    () => Response.json({ detail: "the member is unreachable" }, { status: 502 }),
   );
   // A file of the cluster must not run as a page of this origin, which has the key.
   const headers = {
     "content-type": "application/octet-stream",
     "x-content-type-options": "nosniff",
   };
-  return new Response(answer.body, { status: answer.status, headers });
+  return new Response(response.body, { status: response.status, headers });
 }
 
 serve({ fetch: app.fetch, port: Number(port), hostname }, (listening: AddressInfo) => {

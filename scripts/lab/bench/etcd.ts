@@ -1,4 +1,4 @@
-/** etcd as a subject: three members of Debian's `etcd-server`, with their defaults. */
+/** etcd as a system under test: three members of Debian's `etcd-server`, with default settings. */
 import { execFileSync } from "node:child_process";
 import { accessSync, constants } from "node:fs";
 import { delimiter, join } from "node:path";
@@ -9,7 +9,7 @@ import { createSupervisor, type Service, type Supervisor } from "../../lib/super
 import { complain } from "../../lib/terminal.ts";
 import { becomes } from "../../lib/wait.ts";
 import { findBasePort, host } from "../../target/ports.ts";
-import { call, clientsSide } from "./gateway.ts";
+import { call, createClientRequests } from "./gateway.ts";
 import { openPeerNetwork, type PeerNetwork } from "./recovery/network.ts";
 import type { GrowingSubject, Member } from "./subject.ts";
 
@@ -19,7 +19,7 @@ const names = positions.map(memberName);
 const peerOffset = 100;
 const readyTimeoutMs = 30_000;
 const stopGraceMs = 4_000;
-const askTimeoutMs = 1_000;
+const requestTimeoutMs = 1_000;
 const statusSchema = z.object({
   header: z.object({ member_id: z.string() }),
   leader: z.string().optional(),
@@ -27,7 +27,7 @@ const statusSchema = z.object({
 
 /** @throws StartError that says how to install it */
 export function findEtcd(path: string | undefined): string {
-  const program = etcdOnPath(path);
+  const program = findEtcdOnPath(path);
   if (program !== null) return program;
   throw new StartError(
     "--vs-etcd needs the program etcd; on Debian: apt-get install --no-install-recommends etcd-server",
@@ -35,7 +35,7 @@ export function findEtcd(path: string | undefined): string {
 }
 
 /** @returns null if no directory of `path` has the program */
-export function etcdOnPath(path: string | undefined): string | null {
+export function findEtcdOnPath(path: string | undefined): string | null {
   for (const directory of (path ?? "").split(delimiter)) {
     const candidate = join(directory, "etcd");
     try {
@@ -93,9 +93,9 @@ export async function startEtcd(
   const serviceAt = (position: number) =>
     etcdService({ program, dataDir, basePort, position, client: urlAt(position), peerUrls, flags });
   const services = positions.map(serviceAt);
-  const parts = { supervisor, services, urls, network };
+  const etcdProcesses = { supervisor, services, urls, network };
   await makeFolder(dataDir);
-  const members = services.map((service) => memberOf(supervisor, service));
+  const members = services.map((service) => toMember(supervisor, service));
   async function addMember(): Promise<void> {
     const position = members.length;
     await announceMember(urlAt(0), peerUrlAt(position));
@@ -103,11 +103,17 @@ export async function startEtcd(
     const service = serviceAt(position);
     services.push(service);
     urls.push(urlAt(position));
-    members.push(memberOf(supervisor, service));
+    members.push(toMember(supervisor, service));
     await supervisor.start(service);
   }
-  const clients = { ...clientsSide(urls), leader: () => findLeader(urls) };
-  const subject = { name: "etcd", members, addMember, ...clients, ...processSide(parts) };
+  const clients = { ...createClientRequests(urls), leader: () => findLeader(urls) };
+  const subject = {
+    name: "etcd",
+    members,
+    addMember,
+    ...clients,
+    ...createProcessControls(etcdProcesses),
+  };
   try {
     await Promise.all(services.map((service) => supervisor.start(service)));
     await Promise.all(positions.map(subject.ready));
@@ -119,7 +125,7 @@ export async function startEtcd(
   return subject;
 }
 
-type Parts = {
+type EtcdProcesses = {
   readonly supervisor: Supervisor;
   readonly services: readonly Service[];
   /** The members' URLs for clients. */
@@ -131,7 +137,7 @@ function memberName(position: number): string {
   return `etcd${position + 1}`;
 }
 
-function memberOf(supervisor: Supervisor, { name }: Service): Member {
+function toMember(supervisor: Supervisor, { name }: Service): Member {
   return {
     name,
     pid: () => supervisor.processes().find((each) => each.name === name)?.pid ?? null,
@@ -152,7 +158,7 @@ async function announceMember(url: string, peerUrl: string): Promise<void> {
   throw new Error(`etcd still refuses a new member after ${readyTimeoutMs} ms: unhealthy cluster`);
 }
 
-function processSide({ supervisor, services, urls, network }: Parts) {
+function createProcessControls({ supervisor, services, urls, network }: EtcdProcesses) {
   const nameAt = (position: number) => services[position]?.name ?? "";
   return {
     network,
@@ -165,7 +171,7 @@ function processSide({ supervisor, services, urls, network }: Parts) {
       if (service !== undefined) await supervisor.start(service);
     },
     async ready(position: number) {
-      if (await becomes(() => serves(urls[position] ?? ""), readyTimeoutMs)) return;
+      if (await becomes(() => isServing(urls[position] ?? ""), readyTimeoutMs)) return;
       throw new Error(`${nameAt(position)} does not serve after ${readyTimeoutMs} ms`);
     },
     async stop() {
@@ -212,21 +218,26 @@ function etcdService(member: {
 }
 
 /** Whether the member answers a linearizable read. */
-function serves(url: string): Promise<boolean> {
-  return call(url, "kv/range", { key: Buffer.from("any").toString("base64") }, askTimeoutMs).then(
+function isServing(url: string): Promise<boolean> {
+  return call(
+    url,
+    "kv/range",
+    { key: Buffer.from("any").toString("base64") },
+    requestTimeoutMs,
+  ).then(
     () => true,
     () => false,
   );
 }
 
 async function findLeader(urls: readonly string[]): Promise<number> {
-  const statuses = await Promise.all(urls.map(statusOf));
+  const statuses = await Promise.all(urls.map(fetchStatus));
   const leader = statuses.find((status) => status !== null)?.leader;
   return statuses.findIndex((status) => status?.header.member_id === leader);
 }
 
-function statusOf(url: string): Promise<z.infer<typeof statusSchema> | null> {
-  return call(url, "maintenance/status", {}, askTimeoutMs)
-    .then((answer) => statusSchema.parse(answer))
+function fetchStatus(url: string): Promise<z.infer<typeof statusSchema> | null> {
+  return call(url, "maintenance/status", {}, requestTimeoutMs)
+    .then((response) => statusSchema.parse(response))
     .catch(() => null);
 }

@@ -1,4 +1,4 @@
-/** etcd's JSON gateway, for calls that are made one by one: a write, and how far a member is. */
+/** etcd's JSON gateway, for single calls: a write, and a read that shows how far a member has caught up. */
 import { z } from "zod";
 import { post } from "../../lib/get.ts";
 import type { Target } from "./subject.ts";
@@ -9,17 +9,20 @@ const rangeSchema = z.object({
   kvs: z.array(z.object({ mod_revision: z.string() })).default([]),
 });
 
-/** The part of a subject that its clients see. @param urls the members' URLs */
-export function clientsSide(urls: readonly string[]) {
-  const urlOf = (position: number) => urls[position] ?? "";
+/**
+ * The client requests of a system under test.
+ * @param urls the members' URLs
+ */
+export function createClientRequests(urls: readonly string[]) {
+  const urlAt = (position: number) => urls[position] ?? "";
   return {
     urls,
-    write: (position: number) => target(urlOf(position), "kv/put", { key, value: key }),
+    write: (position: number) => toTarget(urlAt(position), "kv/put", { key, value: key }),
     localRead: (position: number) =>
-      target(urlOf(position), "kv/range", { key, serializable: true }),
+      toTarget(urlAt(position), "kv/range", { key, serializable: true }),
     writtenAt: (acknowledgement: unknown) =>
       Number(putSchema.parse(acknowledgement).header.revision),
-    shownAt: (answer: unknown) => Number(rangeSchema.parse(answer).kvs[0]?.mod_revision ?? 0),
+    shownAt: (response: unknown) => Number(rangeSchema.parse(response).kvs[0]?.mod_revision ?? 0),
   };
 }
 
@@ -55,6 +58,6 @@ export async function call(
 
 const key = Buffer.from("recovery").toString("base64");
 
-function target(url: string, path: string, request: object): Target {
+function toTarget(url: string, path: string, request: object): Target {
   return { url: `${url}/v3/${path}`, method: "POST", body: JSON.stringify(request) };
 }

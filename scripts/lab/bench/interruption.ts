@@ -1,7 +1,7 @@
 /** Ctrl-C during a benchmark, which must leave no process and no data behind. */
 
 /** @returns a signal that is aborted when this process is asked to end */
-export function interruption(): AbortSignal {
+export function createInterruptSignal(): AbortSignal {
   const controller = new AbortController();
   for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) {
     process.once(signal, () => controller.abort(new Error(`ended by ${signal}`)));

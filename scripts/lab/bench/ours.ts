@@ -1,4 +1,7 @@
-/** dstack-cluster as a subject: the cluster of `npm start`, which polls its chain as rarely as one elsewhere. */
+/**
+ * dstack-cluster as a system under test: the cluster of `npm start`, but polling its chain as rarely as a production
+ * cluster.
+ */
 import { z } from "zod";
 import { get } from "../../lib/get.ts";
 import { complain } from "../../lib/terminal.ts";
@@ -10,7 +13,7 @@ import { nodeName } from "../../local/node.ts";
 import { layoutOf } from "../../target/layout.ts";
 import { findBasePort, firstNumbers, host, nodePortsOf } from "../../target/ports.ts";
 import { readRecord } from "../../target/record.ts";
-import { clientsSide } from "./gateway.ts";
+import { createClientRequests } from "./gateway.ts";
 import { openPeerNetwork, type PeerNetwork } from "./recovery/network.ts";
 import type { GrowingSubject } from "./subject.ts";
 
@@ -18,10 +21,10 @@ const nodeCount = 3;
 /** A node's default. Local clusters poll their own chain twice a second, which costs an idle node. */
 const nodeEnvironment = { CHAIN_POLL_MS: "60000" };
 const readyTimeoutMs = 60_000;
-const askTimeoutMs = 10_000;
+const requestTimeoutMs = 10_000;
 const statusSchema = z.object({ leader: z.object({ endpoint: z.string() }).nullable() });
 
-export type OursOptions = {
+export type DstackClusterOptions = {
   /** Puts a proxy between the nodes. */
   readonly inPath: boolean;
   readonly tls: boolean;
@@ -31,9 +34,9 @@ export type OursOptions = {
   readonly report?: (line: string) => void;
 };
 
-export async function startOurs(
+export async function startDstackCluster(
   dataDir: string,
-  { inPath, tls, adaptNode = (_, command) => command, report = complain }: OursOptions,
+  { inPath, tls, adaptNode = (_, command) => command, report = complain }: DstackClusterOptions,
 ): Promise<GrowingSubject> {
   const basePort = await findBasePort(nodeCount);
   const network = inPath ? await openNetwork(dataDir, basePort) : null;
@@ -44,7 +47,7 @@ export async function startOurs(
     tls,
     nodeEnvironment,
     report,
-    adaptNode: network === null ? adaptNode : advertising(network, adaptNode),
+    adaptNode: network === null ? adaptNode : withProxyEndpoints(network, adaptNode),
   };
   const cluster = await startCluster(options).catch(async (error: unknown) => {
     await network?.close();
@@ -58,7 +61,7 @@ export async function startOurs(
     urls.push(node.url);
   }
   const clients = {
-    ...clientsSide(urls),
+    ...createClientRequests(urls),
     leader: () => findLeader(cluster),
   };
   return {
@@ -66,7 +69,7 @@ export async function startOurs(
     members,
     addMember,
     ...clients,
-    ...processSide(cluster, network),
+    ...createProcessControls(cluster, network),
   };
 }
 
@@ -84,12 +87,12 @@ function openNetwork(dataDir: string, basePort: number): Promise<PeerNetwork> {
   return openPeerNetwork({
     names: firstNumbers(nodeCount).map(nodeName),
     listensAt: (position) => nodePortsOf(basePort, position + 1).peer,
-    // Taken from the record: nobody can ask the cluster before it has started.
+    // Read from the record file, because the cluster's handle does not exist until it has started.
     processes: () => readRecord(layoutOf(dataDir).record)?.processes ?? [],
   });
 }
 
-function advertising({ ports }: PeerNetwork, adaptNode: AdaptNode): AdaptNode {
+function withProxyEndpoints({ ports }: PeerNetwork, adaptNode: AdaptNode): AdaptNode {
   return (number, command) =>
     adaptNode(number, {
       ...command,
@@ -99,12 +102,12 @@ function advertising({ ports }: PeerNetwork, adaptNode: AdaptNode): AdaptNode {
 
 async function findLeader({ nodes }: Cluster): Promise<number> {
   const live = nodes.find((node) => node.pid() !== null);
-  const { text } = await get(`${live?.url}/status`, askTimeoutMs);
+  const { text } = await get(`${live?.url}/status`, requestTimeoutMs);
   const { leader } = statusSchema.parse(JSON.parse(text));
   return nodes.findIndex(({ url }) => url === leader?.endpoint);
 }
 
-function processSide(cluster: Cluster, network: PeerNetwork | null) {
+function createProcessControls(cluster: Cluster, network: PeerNetwork | null) {
   return {
     network,
     signal: cluster.kill,

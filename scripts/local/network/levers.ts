@@ -36,7 +36,8 @@ export async function openLevers(
   layout: Layout,
   complain: (line: string) => void,
 ): Promise<OpenLevers> {
-  if (!ownersAreKnown) throw new StartError("faults need Linux: its /proc says who dials");
+  if (!ownersAreKnown)
+    throw new StartError("faults need Linux: it reads from /proc which member opened a connection");
   const recordNow = () => recordIn(layout);
   const links = await openLinks(recordNow, (number, error) =>
     complain(`no proxy stands before ${nodeName(number)}: ${reasonOf(error)}`),

@@ -3,7 +3,7 @@ import { existsSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { promisify } from "node:util";
 import { expect, onTestFinished, test } from "vitest";
-import { tallyOf } from "../../../scripts/build/ci/tally.ts";
+import { countTests } from "../../../scripts/build/ci/tally.ts";
 import { temporaryFolder } from "../../support/folders.ts";
 
 const scripts = {
@@ -35,7 +35,7 @@ test("scripts that pass print only their totals, which CI counts once", async ()
   expect(stdout).toMatch(/^ok {4}test:a \(\d+ s\)\n +Tests {2}3 passed \(3\)$/m);
   expect(stdout).not.toContain("noise");
   expect(stdout).toMatch(/\n2 of 2 scripts passed in \d+ s: 3 tests passed, 0 failed\n$/);
-  expect(tallyOf(stdout)).toEqual({ passed: 3, failed: 0 });
+  expect(countTests(stdout)).toEqual({ passed: 3, failed: 0 });
   expect(code).toBe(0);
 });
 
@@ -84,7 +84,7 @@ test("failed tests, broken files and crashes are repeated at the end, each with 
     /^ {2}broken.test.js\n +cannot be loaded\n.* npx vitest run broken.test.js$/m,
   );
   expect(ending).toContain("\n  crash.test.js: did not finish\n");
-  expect(tallyOf(stdout)).toEqual({ passed: 1, failed: 1 });
+  expect(countTests(stdout)).toEqual({ passed: 1, failed: 1 });
   expect(code).toBe(1);
 });
 

@@ -1,6 +1,6 @@
-/** Reads HTTP/1.1 answers from a connection's bytes. Every answer must state its length. */
+/** Parses HTTP/1.1 responses from a connection's bytes. Every response must have a Content-Length. */
 
-export type Answer = {
+export type HttpResponse = {
   readonly status: number;
   /** Seconds of `Retry-After`; null when there is none. */
   readonly retryAfterSeconds: number | null;
@@ -10,11 +10,13 @@ export type Answer = {
 const headEnd = "\r\n\r\n";
 
 /**
- * @param onAnswer called for each answer once it is complete, in the order they came
- * @returns a function that takes the next bytes, wherever they are cut
- * @throws Error if they are no HTTP/1.1 answer with a Content-Length
+ * @param onResponse called for each complete response, in order
+ * @returns a function that takes the next chunk of bytes
+ * @throws Error if the bytes are not an HTTP/1.1 response with a Content-Length
  */
-export function createAnswerReader(onAnswer: (answer: Answer) => void): (bytes: Buffer) => void {
+export function createResponseReader(
+  onResponse: (answer: HttpResponse) => void,
+): (bytes: Buffer) => void {
   let pending = "";
   return (bytes) => {
     // One byte is one character, so lengths stay right. The bodies that are looked at are ASCII.
@@ -25,11 +27,11 @@ export function createAnswerReader(onAnswer: (answer: Answer) => void): (bytes: 
       if (end < 0) break;
       const head = pending.slice(start, end);
       const bodyStart = end + headEnd.length;
-      const bodyEnd = bodyStart + lengthOf(head);
+      const bodyEnd = bodyStart + parseContentLength(head);
       if (bodyEnd > pending.length) break;
-      onAnswer({
-        status: statusOf(head),
-        retryAfterSeconds: retryAfterOf(head),
+      onResponse({
+        status: parseStatus(head),
+        retryAfterSeconds: parseRetryAfter(head),
         body: pending.slice(bodyStart, bodyEnd),
       });
       start = bodyEnd;
@@ -38,19 +40,19 @@ export function createAnswerReader(onAnswer: (answer: Answer) => void): (bytes: 
   };
 }
 
-function statusOf(head: string): number {
+function parseStatus(head: string): number {
   const status = Number(/^HTTP\/1\.1 (\d{3}) /.exec(head)?.[1]);
   if (status >= 100) return status;
   throw new Error(`expected an HTTP/1.1 status line, got ${JSON.stringify(head.slice(0, 64))}`);
 }
 
-function lengthOf(head: string): number {
+function parseContentLength(head: string): number {
   const length = /\r\ncontent-length: *(\d+)/i.exec(head)?.[1];
   if (length !== undefined) return Number(length);
   throw new Error(`expected a Content-Length in ${JSON.stringify(head.slice(0, 256))}`);
 }
 
-function retryAfterOf(head: string): number | null {
+function parseRetryAfter(head: string): number | null {
   const seconds = /\r\nretry-after: *(\d+)/i.exec(head)?.[1];
   return seconds === undefined ? null : Number(seconds);
 }

@@ -2,10 +2,10 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { becomes } from "../../../lib/wait.ts";
 import type { Target } from "../subject.ts";
-import { type Connection, openConnection, requestText } from "./connection.ts";
-import { type Latencies, latenciesOf } from "./openLoop.ts";
+import { type Connection, formatRequest, openConnection } from "./connection.ts";
+import { type Latencies, summarizeLatencies } from "./openLoop.ts";
 
-export type ClosedLoopOrder = {
+export type ClosedLoopOptions = {
   /** Connections are spread evenly over the targets. */
   readonly targets: readonly Target[];
   readonly connections: number;
@@ -13,34 +13,34 @@ export type ClosedLoopOrder = {
 };
 
 export type ClosedLoopResult = {
-  /** Successful requests: those that HTTP/1.1 answers with 200. */
+  /** Successful requests: those with status 200. */
   readonly perSecond: number;
-  /** Requests with another answer, or whose connection ended. */
+  /** Requests with another status, or whose connection closed. */
   readonly failed: number;
   readonly latencyMs: Latencies;
   /** How long the load lasted. */
   readonly elapsedSeconds: number;
 };
 
-/** Resolves once the last requests are answered too, so that none is carried out later. */
-export async function runClosedLoop(order: ClosedLoopOrder): Promise<ClosedLoopResult> {
-  const { targets, connections, seconds } = order;
+/** Resolves once the last requests are answered too, so that none is executed later. */
+export async function runClosedLoop(options: ClosedLoopOptions): Promise<ClosedLoopResult> {
+  const { targets, connections, seconds } = options;
   const latenciesMs: number[] = [];
   let failed = 0;
-  let over = false;
+  let isFinished = false;
   const clients = Array.from({ length: connections }, (_, position): Connection => {
     const target = targets[position % targets.length];
     if (target === undefined) throw new Error("expected at least one target");
-    const request = requestText(target);
+    const request = formatRequest(target);
     const client = openConnection(new URL(target.url), {
-      onAnswer({ status }, latencyMs) {
-        if (over) return;
+      onResponse({ status }, latencyMs) {
+        if (isFinished) return;
         if (status === 200) latenciesMs.push(latencyMs);
         else failed += 1;
         client.send(request, performance.now());
       },
       onEnd(unanswered) {
-        if (!over) failed += unanswered;
+        if (!isFinished) failed += unanswered;
       },
     });
     client.send(request, performance.now());
@@ -48,13 +48,13 @@ export async function runClosedLoop(order: ClosedLoopOrder): Promise<ClosedLoopR
   });
   const startedMs = performance.now();
   await delay(seconds * 1_000);
-  over = true;
+  isFinished = true;
   const elapsedSeconds = (performance.now() - startedMs) / 1_000;
-  const isAnswered = (client: Connection) => !client.isOpen() || client.outstanding() === 0;
-  await becomes(() => clients.every(isAnswered), lastAnswersMs);
+  const isDrained = (client: Connection) => !client.isOpen() || client.outstanding() === 0;
+  await becomes(() => clients.every(isDrained), drainTimeoutMs);
   for (const client of clients) client.close();
   const perSecond = latenciesMs.length / elapsedSeconds;
-  return { perSecond, failed, latencyMs: latenciesOf(latenciesMs), elapsedSeconds };
+  return { perSecond, failed, latencyMs: summarizeLatencies(latenciesMs), elapsedSeconds };
 }
 
-const lastAnswersMs = 10_000;
+const drainTimeoutMs = 10_000;

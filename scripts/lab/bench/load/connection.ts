@@ -2,36 +2,39 @@
 import { connect } from "node:net";
 import { connect as connectTls } from "node:tls";
 import type { Target } from "../subject.ts";
-import { type Answer, createAnswerReader } from "./answers.ts";
+import { createResponseReader, type HttpResponse } from "./answers.ts";
 
 export type Connection = {
   /** @param dueMs when the request was meant to be sent: latencies count from there */
   send(request: string, dueMs: number): void;
-  /** The number of requests without an answer so far. */
+  /** The number of requests without a response so far. */
   outstanding(): number;
   isOpen(): boolean;
   close(): void;
 };
 
 export type ConnectionEvents = {
-  readonly onAnswer: (answer: Answer, latencyMs: number) => void;
+  readonly onResponse: (response: HttpResponse, latencyMs: number) => void;
   /** The connection ended; `unanswered` requests will never be answered. */
   readonly onEnd: (unanswered: number) => void;
 };
 
-export function openConnection(url: URL, { onAnswer, onEnd }: ConnectionEvents): Connection {
+export function openConnection(
+  url: URL,
+  { onResponse: onAnswer, onEnd }: ConnectionEvents,
+): Connection {
   const due: number[] = [];
   let open = true;
   const address = { host: url.hostname, port: Number(url.port), noDelay: true };
-  // Certificates are not checked: whose they are has no bearing on how fast the server answers.
+  // Certificates are not checked, because they do not affect how fast the server responds.
   const socket =
     url.protocol === "https:"
       ? connectTls({ ...address, rejectUnauthorized: false })
       : connect(address);
-  const read = createAnswerReader((answer) => {
+  const read = createResponseReader((response) => {
     const sinceMs = due.shift();
-    if (sinceMs === undefined) throw new Error("expected no more answers than requests");
-    onAnswer(answer, performance.now() - sinceMs);
+    if (sinceMs === undefined) throw new Error("expected no more responses than requests");
+    onAnswer(response, performance.now() - sinceMs);
   });
   socket.on("data", read);
   // "close" follows, and reports how many requests were lost.
@@ -52,7 +55,7 @@ export function openConnection(url: URL, { onAnswer, onEnd }: ConnectionEvents):
 }
 
 /** A request as it goes over the wire; its body is ASCII. */
-export function requestText({ url, method, body }: Target): string {
+export function formatRequest({ url, method, body }: Target): string {
   const { host, pathname, search } = new URL(url);
   const type = body === null ? "" : "content-type: application/json\r\n";
   const length = method === "GET" ? "" : `content-length: ${body?.length ?? 0}\r\n`;

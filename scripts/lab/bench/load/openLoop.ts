@@ -1,14 +1,14 @@
 /**
- * An open loop: requests are sent on schedule, whether or not answers come. This shows the delays
+ * An open loop: requests are sent on schedule, whether or not responses arrive. This shows the delays
  * that a closed loop hides, since its clients wait with the server.
  */
 
 import { percentile } from "../../../lib/percentile.ts";
 import { becomes } from "../../../lib/wait.ts";
-import type { Answer } from "./answers.ts";
-import { type Connection, openConnection, requestText } from "./connection.ts";
+import type { HttpResponse } from "./answers.ts";
+import { type Connection, formatRequest, openConnection } from "./connection.ts";
 
-export type OpenLoopOrder = {
+export type OpenLoopOptions = {
   /** Origins; requests go to them in turn. */
   readonly urls: readonly string[];
   readonly perSecond: number;
@@ -17,23 +17,23 @@ export type OpenLoopOrder = {
   readonly connections: number;
   /** Maximum of unanswered requests on one connection. When all are full, a request is not sent. */
   readonly depthMax: number;
-  /** An answer that takes longer counts as a time-out, and so does a missing one. */
+  /** A slower or missing response counts as a timeout. */
   readonly timeoutMs: number;
 };
 
 export type OpenLoopResult = {
   readonly elapsedSeconds: number;
-  /** Requests that the schedule had. */
+  /** Requests that were scheduled. */
   readonly due: number;
   /** Requests that were due when no connection had room. */
   readonly unsent: number;
-  /** Answers within the time-out, by status. */
+  /** Responses within the timeout, by status. */
   readonly byStatus: Readonly<Record<string, number>>;
-  /** Answers with status 503 and code `overloaded`, and how many of them had `Retry-After`. */
+  /** Responses with status 503 and code `overloaded`, and how many of them had `Retry-After`. */
   readonly shed: number;
   readonly shedWithRetryAfter: number;
   readonly timedOut: number;
-  /** Requests on connections that ended before the answer. */
+  /** Requests on connections that closed before the response. */
   readonly cut: number;
   readonly acknowledgedMs: Latencies;
   readonly shedMs: Latencies;
@@ -45,27 +45,27 @@ const tickMs = 1;
 /** Handshakes begun at once: listen queues hold a few hundred. */
 const opensPerTick = 32;
 
-export async function runOpenLoop(order: OpenLoopOrder): Promise<OpenLoopResult> {
-  const tally = createTally(order.timeoutMs);
-  const pool = createPool(order, tally);
+export async function runOpenLoop(options: OpenLoopOptions): Promise<OpenLoopResult> {
+  const tally = createTally(options.timeoutMs);
+  const pool = createPool(options, tally);
   await pool.filled;
   const startedMs = performance.now();
-  const endMs = startedMs + order.seconds * 1_000;
+  const endMs = startedMs + options.seconds * 1_000;
   await new Promise<void>((resolve) => {
-    const ticking = setInterval(() => {
+    const timer = setInterval(() => {
       const nowMs = Math.min(performance.now(), endMs);
-      while (tally.due() < ((nowMs - startedMs) / 1_000) * order.perSecond) {
-        const dueMs = startedMs + (tally.due() / order.perSecond) * 1_000;
+      while (tally.due() < ((nowMs - startedMs) / 1_000) * options.perSecond) {
+        const dueMs = startedMs + (tally.due() / options.perSecond) * 1_000;
         tally.onDue(pool.send(dueMs));
       }
       if (nowMs < endMs) return;
-      clearInterval(ticking);
+      clearInterval(timer);
       resolve();
     }, tickMs);
   });
-  await pool.settled(order.timeoutMs);
+  await pool.settled(options.timeoutMs);
   pool.close();
-  return tally.result(order.seconds);
+  return tally.result(options.seconds);
 }
 
 type Tally = ReturnType<typeof createTally>;
@@ -87,7 +87,7 @@ function createTally(timeoutMs: number) {
       due += 1;
       if (!sent) unsent += 1;
     },
-    onAnswer({ status, retryAfterSeconds, body }: Answer, latencyMs: number) {
+    onResponse({ status, retryAfterSeconds, body }: HttpResponse, latencyMs: number) {
       answered += 1;
       if (latencyMs > timeoutMs) {
         late += 1;
@@ -112,13 +112,13 @@ function createTally(timeoutMs: number) {
       shedWithRetryAfter,
       timedOut: late + (due - unsent - answered - cut),
       cut,
-      acknowledgedMs: latenciesOf(acknowledged),
-      shedMs: latenciesOf(refused),
+      acknowledgedMs: summarizeLatencies(acknowledged),
+      shedMs: summarizeLatencies(refused),
     }),
   };
 }
 
-export function latenciesOf(milliseconds: readonly number[]): Latencies {
+export function summarizeLatencies(milliseconds: readonly number[]): Latencies {
   const ascending = Float64Array.from(milliseconds).sort();
   return {
     p50: percentile(ascending, 0.5),
@@ -127,27 +127,27 @@ export function latenciesOf(milliseconds: readonly number[]): Latencies {
   };
 }
 
-function createPool({ urls, connections, depthMax }: OpenLoopOrder, tally: Tally) {
+function createPool({ urls, connections, depthMax }: OpenLoopOptions, tally: Tally) {
   const origins = urls.map((url) => new URL(url));
   const requests = origins.map((origin) =>
-    requestText({ url: `${origin.origin}/increment`, method: "POST", body: null }),
+    formatRequest({ url: `${origin.origin}/increment`, method: "POST", body: null }),
   );
   const slots: Connection[] = [];
-  const room = createRoom(connections, depthMax);
+  const freeList = createFreeList(connections, depthMax);
   let closing = false;
 
   function open(position: number): void {
     const origin = origins[position % origins.length];
     if (origin === undefined) throw new Error("expected at least one URL");
     slots[position] = openConnection(origin, {
-      onAnswer(answer, latencyMs) {
-        room.put(position);
-        tally.onAnswer(answer, latencyMs);
+      onResponse(response, latencyMs) {
+        freeList.put(position);
+        tally.onResponse(response, latencyMs);
       },
       onEnd(unanswered) {
         if (closing) return;
         tally.onCut(unanswered);
-        for (let each = 0; each < unanswered; each++) room.put(position);
+        for (let each = 0; each < unanswered; each++) freeList.put(position);
         open(position);
       },
     });
@@ -168,7 +168,7 @@ function createPool({ urls, connections, depthMax }: OpenLoopOrder, tally: Tally
     filled,
     /** @returns false when no connection has room */
     send(dueMs: number): boolean {
-      const position = room.take();
+      const position = freeList.take();
       if (position === null) return false;
       slots[position]?.send(requests[position % requests.length] ?? "", dueMs);
       return true;
@@ -183,22 +183,22 @@ function createPool({ urls, connections, depthMax }: OpenLoopOrder, tally: Tally
   };
 }
 
-/** Places for requests: `depthMax` on each connection. The one that was free longest goes first. */
-function createRoom(connections: number, depthMax: number) {
+/** Free request slots: `depthMax` on each connection. The slot that has been free longest is used first. */
+function createFreeList(connections: number, depthMax: number) {
   const ring = Int32Array.from({ length: connections * depthMax }, (_, at) => at % connections);
   let first = 0;
-  let held = ring.length;
+  let freeCount = ring.length;
   return {
     take(): number | null {
-      if (held === 0) return null;
+      if (freeCount === 0) return null;
       const position = ring[first] ?? null;
       first = (first + 1) % ring.length;
-      held -= 1;
+      freeCount -= 1;
       return position;
     },
     put(position: number): void {
-      ring[(first + held) % ring.length] = position;
-      held += 1;
+      ring[(first + freeCount) % ring.length] = position;
+      freeCount += 1;
     },
   };
 }

@@ -1,10 +1,10 @@
-/** Asks each node for its status at a fixed rate, on a connection of its own. */
+/** Polls each node's status at a fixed rate, on a separate connection. */
 import { z } from "zod";
 import { becomes } from "../../../lib/wait.ts";
-import { openConnection, requestText } from "./connection.ts";
-import { type Latencies, latenciesOf } from "./openLoop.ts";
+import { formatRequest, openConnection } from "./connection.ts";
+import { type Latencies, summarizeLatencies } from "./openLoop.ts";
 
-export type ProbeOrder = {
+export type ProbeOptions = {
   readonly urls: readonly string[];
   readonly perSecond: number;
   readonly seconds: number;
@@ -13,7 +13,7 @@ export type ProbeOrder = {
 
 export type ProbeResult = {
   readonly asked: number;
-  /** Answers with status 200 within the time-out. */
+  /** Responses with status 200 within the timeout. */
   readonly answered: number;
   readonly latencyMs: Latencies;
   readonly byUrl: readonly Latencies[];
@@ -23,14 +23,14 @@ export type ProbeResult = {
 
 const statusSchema = z.object({ term: z.number().nullable() });
 
-export async function runProbe({ urls, ...order }: ProbeOrder): Promise<ProbeResult> {
-  const probes = await Promise.all(urls.map((url) => probeOne(new URL(url), order)));
+export async function runProbe({ urls, ...options }: ProbeOptions): Promise<ProbeResult> {
+  const probes = await Promise.all(urls.map((url) => probeOne(new URL(url), options)));
   const latencies = probes.map(({ latenciesMs }) => latenciesMs);
   return {
     asked: probes.reduce((sum, { asked }) => sum + asked, 0),
     answered: latencies.flat().length,
-    latencyMs: latenciesOf(latencies.flat()),
-    byUrl: latencies.map(latenciesOf),
+    latencyMs: summarizeLatencies(latencies.flat()),
+    byUrl: latencies.map(summarizeLatencies),
     terms: [...new Set(probes.flatMap(({ terms }) => [...terms]))].sort((a, b) => a - b),
   };
 }
@@ -41,16 +41,16 @@ type Probe = {
   readonly terms: ReadonlySet<number>;
 };
 
-function probeOne(url: URL, order: Omit<ProbeOrder, "urls">): Promise<Probe> {
-  const request = requestText({ url: `${url.origin}/status`, method: "GET", body: null });
+function probeOne(url: URL, options: Omit<ProbeOptions, "urls">): Promise<Probe> {
+  const request = formatRequest({ url: `${url.origin}/status`, method: "GET", body: null });
   const latenciesMs: number[] = [];
   const terms = new Set<number>();
-  const total = Math.round(order.perSecond * order.seconds);
+  const total = Math.round(options.perSecond * options.seconds);
   let sent = 0;
   const connect = () =>
     openConnection(url, {
-      onAnswer({ status, body }, latencyMs) {
-        if (status !== 200 || latencyMs > order.timeoutMs) return;
+      onResponse({ status, body }, latencyMs) {
+        if (status !== 200 || latencyMs > options.timeoutMs) return;
         latenciesMs.push(latencyMs);
         const { term } = statusSchema.parse(JSON.parse(body));
         if (term !== null) terms.add(term);
@@ -59,18 +59,18 @@ function probeOne(url: URL, order: Omit<ProbeOrder, "urls">): Promise<Probe> {
     });
   let connection = connect();
   return new Promise<Probe>((resolve) => {
-    const asking = setInterval(() => {
+    const timer = setInterval(() => {
       if (!connection.isOpen()) connection = connect();
       if (sent < total) {
         connection.send(request, performance.now());
         sent += 1;
         return;
       }
-      clearInterval(asking);
-      void becomes(() => connection.outstanding() === 0, order.timeoutMs).then(() => {
+      clearInterval(timer);
+      void becomes(() => connection.outstanding() === 0, options.timeoutMs).then(() => {
         connection.close();
         resolve({ asked: sent, latenciesMs, terms });
       });
-    }, 1_000 / order.perSecond);
+    }, 1_000 / options.perSecond);
   });
 }

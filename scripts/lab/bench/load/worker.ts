@@ -1,22 +1,22 @@
 /**
  * A process for one load or one probe, so that neither waits for the other nor for the measuring
- * program. Takes one `Order` from its parent and answers with the result.
+ * program. Takes one `LoadTask` from its parent and sends back the result.
  */
 
 import { complain } from "../../../lib/terminal.ts";
-import { type ClosedLoopOrder, runClosedLoop } from "./closedLoop.ts";
-import { type EtcdOrder, runEtcdLoad } from "./etcd/load.ts";
-import { type OpenLoopOrder, runOpenLoop } from "./openLoop.ts";
-import { type ProbeOrder, runProbe } from "./probe.ts";
+import { type ClosedLoopOptions, runClosedLoop } from "./closedLoop.ts";
+import { type EtcdLoadOptions, runEtcdLoad } from "./etcd/load.ts";
+import { type OpenLoopOptions, runOpenLoop } from "./openLoop.ts";
+import { type ProbeOptions, runProbe } from "./probe.ts";
 
-export type Order =
-  | { readonly kind: "closed-loop"; readonly order: ClosedLoopOrder }
-  | { readonly kind: "etcd-load"; readonly order: EtcdOrder }
-  | { readonly kind: "open-loop"; readonly order: OpenLoopOrder }
-  | { readonly kind: "probe"; readonly order: ProbeOrder };
+export type LoadTask =
+  | { readonly kind: "closed-loop"; readonly order: ClosedLoopOptions }
+  | { readonly kind: "etcd-load"; readonly order: EtcdLoadOptions }
+  | { readonly kind: "open-loop"; readonly order: OpenLoopOptions }
+  | { readonly kind: "probe"; readonly order: ProbeOptions };
 
-process.once("message", (order: Order) => {
-  carryOut(order).then(
+process.once("message", (order: LoadTask) => {
+  runTask(order).then(
     (result) => process.send?.(result, undefined, undefined, () => process.exit(0)),
     (error: unknown) => {
       complain(String(error));
@@ -25,7 +25,7 @@ process.once("message", (order: Order) => {
   );
 });
 
-function carryOut({ kind, order }: Order): Promise<unknown> {
+function runTask({ kind, order }: LoadTask): Promise<unknown> {
   switch (kind) {
     case "closed-loop":
       return runClosedLoop(order);

@@ -1,10 +1,10 @@
 /**
- * Measures a cluster at several times its capacity: what it refuses, what it still does, and
- * whether it stays in touch. Nothing here judges a figure.
+ * Measures a cluster at several times its capacity: how many requests it rejects, how many it still serves, and whether
+ * its members stay connected. No figure is checked against a limit.
  *
- * Members and generator share the cores of one machine. At five times the capacity, these are too
- * few to answer everything, so some requests find all connections busy and are not sent. An idle
- * server, asked just like the members' status, shows the machine's own share.
+ * The members and the load generator share the cores of one machine. At five times the capacity there are too few cores
+ * to answer everything, so some requests find all connections busy and are not sent. An idle server is polled in the
+ * same way as the members' status, to show the latency that the machine itself adds.
  */
 import { once } from "node:events";
 import { createServer } from "node:http";
@@ -64,10 +64,10 @@ export async function measureOverload(
   const targets = urls.map(
     (url) => ({ url: `${url}/increment`, method: "POST", body: null }) as const,
   );
-  const asking = { perSecond: statusPerSecond, timeoutMs: overload.timeoutMs };
+  const probeOptions = { perSecond: statusPerSecond, timeoutMs: overload.timeoutMs };
   await closedLoop({ targets, connections: warmUpConnections, seconds: warmUp });
-  const statusIdle = await probe({ urls, ...asking, seconds: idleSeconds });
-  const idle = subject.members.map(rssOf);
+  const statusIdle = await probe({ urls, ...probeOptions, seconds: idleSeconds });
+  const idle = subject.members.map(readRssMiB);
   const capacity = await closedLoop({ targets, ...capacityLoad });
   const perSecond = times * capacity.perSecond;
   const before = await readCounter(urls);
@@ -75,8 +75,8 @@ export async function measureOverload(
   const samples = sampleMemory(subject.members);
   const [load, status, machine] = await Promise.all([
     openLoop({ urls, perSecond, seconds, ...overload }),
-    probe({ urls, ...asking, seconds }),
-    probe({ urls: [idleServer.url], ...asking, seconds }),
+    probe({ urls, ...probeOptions, seconds }),
+    probe({ urls: [idleServer.url], ...probeOptions, seconds }),
   ]).finally(idleServer.stop);
   return {
     times,
@@ -96,14 +96,14 @@ async function readCounter(members: readonly string[]): Promise<number> {
   return (await call("GET /counter")).value;
 }
 
-function rssOf(member: Member): number {
+function readRssMiB(member: Member): number {
   return usageOf(member)?.rssMiB ?? Number.NaN;
 }
 
 function sampleMemory(members: readonly Member[]) {
   const rows = members.map((member) => ({ member, rssMiB: [] as number[] }));
   const timer = setInterval(() => {
-    for (const { member, rssMiB } of rows) rssMiB.push(rssOf(member));
+    for (const { member, rssMiB } of rows) rssMiB.push(readRssMiB(member));
   }, sampleMs);
   return {
     stop() {

@@ -3,7 +3,7 @@ import { columns } from "../../../lib/columns.ts";
 import type { Latencies } from "../load/openLoop.ts";
 import type { OverloadFigures } from "./measure.ts";
 
-export function reportOverload(figures: OverloadFigures): string {
+export function formatOverload(figures: OverloadFigures): string {
   const { times, capacity, load, status, statusIdle, idleServer, memory } = figures;
   const acknowledged = load.byStatus["200"] ?? 0;
   const answered = Object.values(load.byStatus).reduce((sum, each) => sum + each, 0);
@@ -18,7 +18,7 @@ export function reportOverload(figures: OverloadFigures): string {
       ["acknowledged", rate(acknowledged), share(acknowledged, answered)],
       ["refused", rate(load.shed), share(load.shed, answered)],
       ["  with Retry-After", rate(load.shedWithRetryAfter), ""],
-      ["other answers", String(answered - acknowledged - load.shed), ""],
+      ["other responses", String(answered - acknowledged - load.shed), ""],
       ["timed out", String(load.timedOut), ""],
       ["cut off", String(load.cut), ""],
       ["counted", String(figures.counted), `acknowledged: ${acknowledged}`],
@@ -30,12 +30,12 @@ export function reportOverload(figures: OverloadFigures): string {
       ["", "p50", "p99", "most", "answered"],
       latencyRow("acknowledged", load.acknowledgedMs),
       latencyRow("refused", load.shedMs),
-      [...latencyRow("/status, idle", statusIdle.latencyMs), shareOf(statusIdle)],
-      [...latencyRow("/status", status.latencyMs), shareOf(status)],
+      [...latencyRow("/status, idle", statusIdle.latencyMs), formatAnswered(statusIdle)],
+      [...latencyRow("/status", status.latencyMs), formatAnswered(status)],
       ...status.byUrl.map((each, position) =>
         latencyRow(`  ${memory[position]?.name ?? ""}`, each),
       ),
-      [...latencyRow("an idle server", idleServer.latencyMs), shareOf(idleServer)],
+      [...latencyRow("an idle server", idleServer.latencyMs), formatAnswered(idleServer)],
     ]),
     "",
     "resident memory, MiB",
@@ -56,10 +56,10 @@ function latencyRow(name: string, { p50, p99, max }: Latencies): string[] {
   return [name, fixed(p50), fixed(p99), fixed(max)];
 }
 
-function shareOf({ answered, asked }: { answered: number; asked: number }): string {
+function formatAnswered({ answered, asked }: { answered: number; asked: number }): string {
   return `${answered} of ${asked}`;
 }
 
 function percent(share: number): string {
-  return `${(100 * share).toFixed(1)} % of answers`;
+  return `${(100 * share).toFixed(1)} % of responses`;
 }

@@ -1,84 +1,83 @@
-/** How clients see a service whose leader was struck: they try all members, again and again. */
+/** What clients see after the leader has failed: they keep trying all members. */
 import { setTimeout as delay } from "node:timers/promises";
 import { ask, type Subject, send } from "../subject.ts";
 
 /** A light load: one write per interval, to the members in turn. */
-const everyMs = 5;
-/** Limits how many requests wait at members that do not answer, above all the struck one. */
-const answerTimeoutMs = 2_000;
-const boundMs = 60_000;
+const writeIntervalMs = 5;
+/** Limits how many requests wait at unresponsive members, above all the faulty one. */
+const responseTimeoutMs = 2_000;
+const timeoutMs = 60_000;
 
 /**
- * Sends writes from now on, to all members in turn, the struck one included.
+ * Sends writes to all members in turn, including the faulty one.
  *
- * @returns when the first of them was acknowledged, on the clock of `performance.now()`
- * @throws Error if none is within the bound, or the struck member acknowledges one: by itself it
- *   can have committed nothing
+ * @returns when the first write was acknowledged, on the clock of `performance.now()`
+ * @throws Error on timeout, or if the faulty member acknowledges a write, which it cannot have committed alone
  */
-export function firstAcknowledgement(subject: Subject, struck: number): Promise<number> {
+export function waitForAcknowledgement(subject: Subject, faulty: number): Promise<number> {
   const giveUp = new AbortController();
   let turn = 0;
   return new Promise<number>((resolve, reject) => {
     const finish = (settle: () => void) => {
       clearInterval(timer);
-      clearTimeout(bound);
+      clearTimeout(deadline);
       settle();
       giveUp.abort();
     };
     const onAcknowledged = (position: number) => {
       const atMs = performance.now();
-      if (position !== struck) return finish(() => resolve(atMs));
-      const { name } = subject.members[struck] ?? { name: "the member" };
-      finish(() => reject(new Error(`${name} acknowledged a write, out of touch as it was`)));
+      if (position !== faulty) return finish(() => resolve(atMs));
+      const { name } = subject.members[faulty] ?? { name: "the member" };
+      finish(() => reject(new Error(`${name} acknowledged a write although it was cut off`)));
     };
     const timer = setInterval(() => {
       const position = turn++ % subject.members.length;
-      const signal = AbortSignal.any([giveUp.signal, AbortSignal.timeout(answerTimeoutMs)]);
+      const signal = AbortSignal.any([giveUp.signal, AbortSignal.timeout(responseTimeoutMs)]);
       void send(subject.write(position), signal).then((acknowledged) => {
         if (acknowledged) onAcknowledged(position);
       });
-    }, everyMs);
-    const bound = setTimeout(
-      () => finish(() => reject(new Error(`${subject.name}: no write in ${boundMs} ms`))),
-      boundMs,
+    }, writeIntervalMs);
+    const deadline = setTimeout(
+      () => finish(() => reject(new Error(`${subject.name}: no write in ${timeoutMs} ms`))),
+      timeoutMs,
     );
   });
 }
 
 /**
- * Sends one more write, to a member that was not struck.
+ * Sends one more write, to a healthy member.
  *
  * @returns the write's position in the history
- * @throws Error if none is acknowledged within the bound
+ * @throws Error on timeout
  */
-export async function writeNewest(subject: Subject, struck: number): Promise<number> {
-  const others = subject.members.map((_, position) => position).filter((each) => each !== struck);
-  const untilMs = performance.now() + boundMs;
+export async function writeNewest(subject: Subject, faulty: number): Promise<number> {
+  const others = subject.members.map((_, position) => position).filter((each) => each !== faulty);
+  const untilMs = performance.now() + timeoutMs;
   for (let turn = 0; performance.now() < untilMs; turn++) {
     const target = subject.write(others[turn % others.length] ?? 0);
-    const answer = await ask(target, AbortSignal.timeout(answerTimeoutMs));
-    if (answer !== null) return subject.writtenAt(answer);
-    await delay(everyMs);
+    const response = await ask(target, AbortSignal.timeout(responseTimeoutMs));
+    if (response !== null) return subject.writtenAt(response);
+    await delay(writeIntervalMs);
   }
-  throw new Error(`${subject.name}: no write at the others in ${boundMs} ms`);
+  throw new Error(`${subject.name}: no write at the others in ${timeoutMs} ms`);
 }
 
 /**
  * Resolves once a member's own read shows the write at `newest`.
  *
- * @throws Error if it does not within the bound
+ * @throws Error on timeout
  */
-export async function untilShown(
+export async function waitUntilVisible(
   subject: Subject,
   { position, newest }: { readonly position: number; readonly newest: number },
 ): Promise<void> {
-  const untilMs = performance.now() + boundMs;
+  const untilMs = performance.now() + timeoutMs;
   while (performance.now() < untilMs) {
     const target = subject.localRead(position);
-    const answer = await ask(target, AbortSignal.timeout(answerTimeoutMs));
-    if (answer !== null && subject.shownAt(answer) >= newest) return;
-    await delay(everyMs);
+    const response = await ask(target, AbortSignal.timeout(responseTimeoutMs));
+    if (response !== null && subject.shownAt(response) >= newest) return;
+    await delay(writeIntervalMs);
   }
   const { name } = subject.members[position] ?? { name: subject.name };
-  throw new Error(`${name} does not show the newest write after ${boundMs} ms`);
+  throw new Error(`${name} does not show the newest write after ${timeoutMs} ms`);
 }

@@ -1,24 +1,24 @@
-/** The ways to lose a leader. Each is the same act on every subject. */
+/** The ways to lose a leader. Each is injected in the same way into every system under test. */
 import { stopped } from "../../../lib/stopped.ts";
 import type { Subject } from "../subject.ts";
 
 export type Fault = {
   readonly name: string;
   /** Resolves once the fault is in place: from then on, that member can commit nothing. */
-  strike(subject: Subject, position: number): Promise<void>;
+  inject(subject: Subject, position: number): Promise<void>;
   /** Resolves once the fault is undone; the member has yet to catch up. */
   heal(subject: Subject, position: number): Promise<void>;
 };
 
 export const kill: Fault = {
   name: "kill -9",
-  strike: (subject, position) => subject.signal(position, "SIGKILL"),
+  inject: (subject, position) => subject.signal(position, "SIGKILL"),
   heal: (subject, position) => subject.restart(position),
 };
 
 const pause: Fault = {
   name: "pause",
-  async strike(subject, position) {
+  async inject(subject, position) {
     await subject.signal(position, "SIGSTOP");
     await stopped(subject.members[position]?.pid() ?? 0);
   },
@@ -27,12 +27,13 @@ const pause: Fault = {
 
 const partition: Fault = {
   name: "partition",
-  async strike(subject, position) {
-    if (subject.network === null) throw new Error(`nothing is in the path of ${subject.name}`);
-    subject.network.cutOff(position);
+  async inject(subject, position) {
+    if (subject.network === null)
+      throw new Error(`there is no proxy between the members of ${subject.name}`);
+    subject.network.isolate(position);
   },
   async heal(subject) {
-    subject.network?.mend();
+    subject.network?.heal();
   },
 };
 

@@ -1,10 +1,10 @@
 /** How long the loss of a leader affects clients, and the member itself once it is back. */
 import type { Subject } from "../subject.ts";
-import { firstAcknowledgement, untilShown, writeNewest } from "./acknowledgement.ts";
+import { waitForAcknowledgement, waitUntilVisible, writeNewest } from "./acknowledgement.ts";
 import { type Fault, faults } from "./faults.ts";
 
 export type Recovery = {
-  /** From the strike to the first acknowledgement of a write that was sent after it. */
+  /** From the fault to the first acknowledgement of a write that was sent after it. */
   readonly unavailableMs: number;
   /** From the heal until a read at the member itself shows the newest acknowledged write. */
   readonly wholeMs: number;
@@ -17,34 +17,34 @@ export type Recoveries = {
 };
 
 /**
- * Strikes the leader, heals it as soon as writes are acknowledged without it, and resolves once it
- * takes part as before.
+ * Injects the fault into the leader, heals it as soon as writes are acknowledged without it, and resolves once it has
+ * rejoined.
  *
- * The time runs from before the strike. Writes are sent only after it, so what a leader
- * acknowledges while it is being struck does not count.
+ * The clock starts before the injection. Writes are sent only after it, so writes that the leader acknowledges during
+ * the injection do not count.
  *
- * @throws Error if a bound is exceeded, or the struck leader acknowledges a write
+ * @throws Error on timeout, or if the faulty leader acknowledges a write
  */
 export async function measureRecovery(subject: Subject, fault: Fault): Promise<Recovery> {
   const leader = await subject.leader();
   if (leader < 0) throw new Error(`${subject.name} has no leader`);
-  const struckMs = performance.now();
-  await fault.strike(subject, leader);
-  const acknowledgedMs = await firstAcknowledgement(subject, leader);
+  const injectedMs = performance.now();
+  await fault.inject(subject, leader);
+  const acknowledgedMs = await waitForAcknowledgement(subject, leader);
   const newest = await writeNewest(subject, leader);
   const healedMs = performance.now();
   await fault.heal(subject, leader);
-  await untilShown(subject, { position: leader, newest });
-  const shownMs = performance.now();
+  await waitUntilVisible(subject, { position: leader, newest });
+  const visibleMs = performance.now();
   await subject.ready(leader);
-  return { unavailableMs: acknowledgedMs - struckMs, wholeMs: shownMs - healedMs };
+  return { unavailableMs: acknowledgedMs - injectedMs, wholeMs: visibleMs - healedMs };
 }
 
 /** Measures each fault `times` times, with the subjects in turns. */
 export async function measureRecoveries(
   subjects: readonly Subject[],
   times: number,
-  say: (line: string) => void,
+  log: (line: string) => void,
 ): Promise<readonly Recoveries[]> {
   const measured: Recoveries[] = [];
   for (const fault of faults) {
@@ -55,7 +55,7 @@ export async function measureRecoveries(
         lists[position]?.push(recovery);
         const { unavailableMs, wholeMs } = recovery;
         const [unavailable, whole] = [unavailableMs.toFixed(0), wholeMs.toFixed(0)];
-        say(`${subject.name}, ${fault.name}: ${unavailable} ms, whole again after ${whole} ms`);
+        log(`${subject.name}, ${fault.name}: ${unavailable} ms, recovered after ${whole} ms`);
       }
     }
     for (const [position, { name }] of subjects.entries()) {

@@ -1,8 +1,7 @@
 /**
- * Puts a proxy in every path between a subject's members, so that a partition is the same act for
- * all subjects.
+ * Puts a proxy in every path between a subject's members, so that a partition works in the same way for every system under test.
  *
- * Linux only: its /proc says which member dials.
+ * Linux only: /proc shows which member opened a connection.
  */
 
 import { StartError } from "../../../lib/failure.ts";
@@ -18,9 +17,9 @@ export type PeerNetwork = {
    * Stops everything between that member and the others, without telling them. Bytes wait where a
    * real network would send them again.
    */
-  cutOff(position: number): void;
+  isolate(position: number): void;
   /** Opens all links. The waiting bytes pass, in order. */
-  mend(): void;
+  heal(): void;
   close(): Promise<void>;
 };
 
@@ -36,7 +35,10 @@ export type PeerNetworkOptions = {
 /** @throws StartError if the system cannot tell which member dials */
 export async function openPeerNetwork(options: PeerNetworkOptions): Promise<PeerNetwork> {
   const { names, listensAt, processes } = options;
-  if (!ownersAreKnown) throw new StartError("--recovery needs Linux: its /proc says who dials");
+  if (!ownersAreKnown)
+    throw new StartError(
+      "--recovery needs Linux: it reads from /proc which member opened a connection",
+    );
   const proxy = await startPeerProxy({
     host,
     count: names.length,
@@ -62,8 +64,8 @@ export async function openPeerNetwork(options: PeerNetworkOptions): Promise<Peer
 
   return {
     ports: proxy.ports,
-    cutOff: (position) => setLinks((from, to) => from === position || to === position),
-    mend: () => setLinks(() => false),
+    isolate: (position) => setLinks((from, to) => from === position || to === position),
+    heal: () => setLinks(() => false),
     close: proxy.close,
   };
 }

@@ -1,9 +1,9 @@
-/** Makes the calls that fill and read a store. As etcd's clients do, it repeats those that a busy member turns away. */
+/** Makes the calls that fill and read a store. As etcd's clients do, it retries calls that a busy member rejects. */
 import { setTimeout as delay } from "node:timers/promises";
 import { CallError, openChannel, statuses } from "../load/etcd/channel.ts";
 
 export type Caller = {
-  /** @throws CallError if the call is refused for good, or still fails after `repeatForMs` */
+  /** @throws CallError if the call is refused for good, or still fails after `retryForMs` */
   call(message: Uint8Array): Promise<Buffer>;
   close(): void;
 };
@@ -12,18 +12,18 @@ export type Destination = {
   readonly url: string;
   /** The method's path, such as "/etcdserverpb.KV/Put". */
   readonly path: string;
-  /** Called with the reason each time that a call is repeated. */
+  /** Called with the reason each time that a call is retried. */
   readonly onRepeat: (reason: string) => void;
 };
 
-const repeatForMs = 60_000;
+const retryForMs = 60_000;
 const pauseMs = 100;
 
 export function openCaller({ url, path, onRepeat }: Destination): Caller {
   let channel = openChannel(new URL(url), path);
   return {
     async call(message) {
-      const endMs = performance.now() + repeatForMs;
+      const endMs = performance.now() + retryForMs;
       for (;;) {
         if (!channel.isOpen()) channel = openChannel(new URL(url), path);
         try {

@@ -7,7 +7,7 @@ import { complain } from "../../../lib/terminal.ts";
 import type { AdaptNode } from "../../../local/context.ts";
 import { startEtcd } from "../etcd.ts";
 import { rejectOnAbort } from "../interruption.ts";
-import { startOurs } from "../ours.ts";
+import { startDstackCluster } from "../ours.ts";
 import type { GrowingSubject } from "../subject.ts";
 import type { Side } from "./report.ts";
 
@@ -40,8 +40,11 @@ export async function withClusters(
   const clusters: Cluster[] = [];
   try {
     if (withOurs) {
-      const settings = { inPath: false, tls: false, adaptNode, report: reportEndings };
-      clusters.push({ ...(await startOurs(join(dataDir, "ours"), settings)), side: "ours" });
+      const settings = { inPath: false, tls: false, adaptNode, report: reportExits };
+      clusters.push({
+        ...(await startDstackCluster(join(dataDir, "ours"), settings)),
+        side: "ours",
+      });
     }
     if (etcd !== null) {
       const settings = { inPath: false, flags: etcdFlags };
@@ -65,7 +68,7 @@ export async function withClusters(
 }
 
 /** The steps of each start would bury the results. Only lines about a process that ended name its log. */
-function reportEndings(line: string): void {
+function reportExits(line: string): void {
   if (line.includes(".log")) complain(line);
 }
 

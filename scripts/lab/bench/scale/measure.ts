@@ -11,12 +11,12 @@ import { createDataset, type Dataset } from "./dataset.ts";
 import {
   addMember,
   awaitLeader,
-  becomesQuiet,
-  busiestShare,
-  peakMemoryDuring,
+  becomesIdle,
+  measureBusiestCpuShare,
+  measurePeakMemory,
   readUsage,
   restartMember,
-  untilServing,
+  waitUntilServing,
 } from "./members.ts";
 import type { Sizes } from "./plan.ts";
 import type { Figure } from "./report.ts";
@@ -38,7 +38,7 @@ export type Recorder = {
   readonly seconds: number;
   readonly warmUpSeconds: number;
   record(cluster: Cluster, row: RowId, value: number, caveat?: Figure["caveat"]): void;
-  /** Tells people which step begins. */
+  /** Logs the step that is starting. */
   announce(cluster: Cluster, step: string): void;
   /** Adds a sentence to the report. */
   note(text: string): void;
@@ -61,9 +61,9 @@ export async function measureStore(
 ): Promise<void> {
   const { record, announce } = recorder;
   const dataset = createDataset(recorder.sizes[part]);
-  const peakMiB = await peakMemoryDuring(cluster, async () => {
+  const peakMiB = await measurePeakMemory(cluster, async () => {
     await fillStore(recorder, cluster, dataset);
-    await untilQuiet(recorder, cluster);
+    await waitUntilIdle(recorder, cluster);
     if (part === "keys") await measureList(recorder, cluster, dataset);
 
     announce(cluster, "restarting a follower");
@@ -72,14 +72,14 @@ export async function measureStore(
     const restart = await restartMember(cluster, follower);
     record(cluster, `${part}.restart`, restart.wallSeconds);
     record(cluster, `${part}.restartCpu`, restart.cpuSeconds);
-    await untilQuiet(recorder, cluster);
+    await waitUntilIdle(recorder, cluster);
     record(cluster, `${part}.memory`, readUsage(cluster, follower).anonymousMiB);
 
     announce(cluster, "adding a member");
     const join = await addMember(cluster);
     record(cluster, `${part}.join`, join.wallSeconds);
     record(cluster, `${part}.joinCpu`, join.cpuSeconds);
-    await untilQuiet(recorder, cluster);
+    await waitUntilIdle(recorder, cluster);
   });
   record(cluster, `${part}.peak`, peakMiB);
 }
@@ -101,13 +101,13 @@ export async function measureEndurance(
 ): Promise<void> {
   const { record, announce } = recorder;
   const dataset = createDataset(recorder.sizes.large);
-  const peakMiB = await peakMemoryDuring(cluster, async () => {
+  const peakMiB = await measurePeakMemory(cluster, async () => {
     record(cluster, "large.overwrites", await fillStore(recorder, cluster, dataset));
 
     announce(cluster, "killing the leader");
     const leader = await awaitLeader(cluster);
     await cluster.signal(leader, "SIGKILL");
-    const failover = await untilServing(cluster, (leader + 1) % cluster.members.length);
+    const failover = await waitUntilServing(cluster, (leader + 1) % cluster.members.length);
     record(cluster, "large.failover", failover.wallSeconds);
     record(cluster, "large.restart", (await restartMember(cluster, leader)).wallSeconds);
 
@@ -122,7 +122,7 @@ export async function measureEndurance(
       await verifyPages(endpointAt(recorder, cluster, position), dataset, pages);
     }
     // Fails if a member ends before it has finished its work in the background.
-    await untilQuiet(recorder, cluster);
+    await waitUntilIdle(recorder, cluster);
   });
   record(cluster, "large.peak", peakMiB);
   record(cluster, "large.verified", dataset.keys, isLimited ? null : "unlimited");
@@ -158,7 +158,7 @@ export async function measureWatchers(
       recorder.record(
         cluster,
         "watchers.put",
-        measurementOf(recorder, cluster, measurements).cpuMicros.all,
+        findMeasurement(recorder, cluster, measurements).cpuMicros.all,
       );
     }
   } finally {
@@ -175,13 +175,13 @@ export async function measurePuts(recorder: Recorder, clusters: readonly Cluster
       recorder.record(
         cluster,
         `puts.${connections}`,
-        measurementOf(recorder, cluster, measurements).perSecond,
+        findMeasurement(recorder, cluster, measurements).perSecond,
       );
     }
   }
 }
 
-function measurementOf(
+function findMeasurement(
   recorder: Recorder,
   cluster: Cluster,
   measurements: readonly Measurement[],
@@ -208,13 +208,17 @@ export async function measureLeases(
   await delay(leaseSettleMs);
   await Promise.all(
     clusters.map(async (cluster) => {
-      recorder.record(cluster, "leases.idle", 100 * (await busiestShare(cluster, leaseIdleMs)));
+      recorder.record(
+        cluster,
+        "leases.idle",
+        100 * (await measureBusiestCpuShare(cluster, leaseIdleMs)),
+      );
     }),
   );
 }
 
-async function untilQuiet(recorder: Recorder, cluster: Cluster): Promise<void> {
-  if (await becomesQuiet(cluster)) return;
+async function waitUntilIdle(recorder: Recorder, cluster: Cluster): Promise<void> {
+  if (await becomesIdle(cluster)) return;
   recorder.note(`a member of ${cluster.name} was still busy after a minute without clients.`);
 }
 

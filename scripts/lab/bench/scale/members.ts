@@ -20,8 +20,8 @@ const leaderTimeoutMs = 60_000;
 const readTimeoutMs = 1_000;
 const readPauseMs = 50;
 const sampleEveryMs = 100;
-/** A member is quiet if it takes less than this share of a core for this long. */
-const quiet = { share: 0.1, forMs: 1_000, timeoutMs: 60_000 };
+/** A member is idle if it takes less than this share of a core for this long. */
+const idle = { share: 0.1, forMs: 1_000, timeoutMs: 60_000 };
 
 /** @returns the position of the leader, once there is one */
 export async function awaitLeader(subject: Subject): Promise<number> {
@@ -37,16 +37,16 @@ export async function awaitLeader(subject: Subject): Promise<number> {
 /** Starts a member that was killed. */
 export async function restartMember(subject: Subject, position: number): Promise<StartCost> {
   await subject.restart(position);
-  return untilServing(subject, position);
+  return waitUntilServing(subject, position);
 }
 
 export async function addMember(subject: GrowingSubject): Promise<StartCost> {
   await subject.addMember();
-  return untilServing(subject, subject.members.length - 1);
+  return waitUntilServing(subject, subject.members.length - 1);
 }
 
 /** Waits until the member answers a linearizable read of a loaded key, and takes part in the cluster. */
-export async function untilServing(subject: Subject, position: number): Promise<StartCost> {
+export async function waitUntilServing(subject: Subject, position: number): Promise<StartCost> {
   const startedMs = performance.now();
   while (!(await servesRead(subject.urls[position] ?? ""))) {
     readUsage(subject, position);
@@ -75,13 +75,16 @@ async function servesRead(url: string): Promise<boolean> {
  *
  * @returns false if a member is still busy after a minute
  */
-export function becomesQuiet(subject: Subject): Promise<boolean> {
-  const isQuiet = async () => (await busiestShare(subject, quiet.forMs)) < quiet.share;
-  return becomes(isQuiet, quiet.timeoutMs);
+export function becomesIdle(subject: Subject): Promise<boolean> {
+  const isIdle = async () => (await measureBusiestCpuShare(subject, idle.forMs)) < idle.share;
+  return becomes(isIdle, idle.timeoutMs);
 }
 
 /** @returns the share of a core that the busiest member takes during the next `durationMs` */
-export async function busiestShare(subject: Subject, durationMs: number): Promise<number> {
+export async function measureBusiestCpuShare(
+  subject: Subject,
+  durationMs: number,
+): Promise<number> {
   const cpuSeconds = () =>
     subject.members.map((_, position) => readUsage(subject, position).cpuSeconds);
   const [before, startedMs] = [cpuSeconds(), performance.now()];
@@ -91,7 +94,7 @@ export async function busiestShare(subject: Subject, durationMs: number): Promis
 }
 
 /** @returns the most anonymous memory that any member had while `work` ran, in MiB */
-export async function peakMemoryDuring(
+export async function measurePeakMemory(
   subject: Subject,
   work: () => Promise<void>,
 ): Promise<number> {

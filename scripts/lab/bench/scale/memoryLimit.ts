@@ -26,18 +26,18 @@ const removeTimeoutMs = 5_000;
 
 /** Prepares cgroups for the nodes with the numbers 1 to `nodeCount`, if the machine allows it. */
 export function createMemoryLimit(limitBytes: number, nodeCount: number): MemoryLimit {
-  const made: string[] = [];
+  const created: string[] = [];
   const remove = async () => {
-    for (const directory of made.splice(0)) await removeCgroup(directory);
+    for (const directory of created.splice(0)) await removeCgroup(directory);
   };
   try {
     const parent = findParentCgroup(readFileSync("/proc/self/cgroup", "utf8"), "/sys/fs/cgroup");
     for (let number = 1; number <= nodeCount; number++) {
       const directory = join(parent.directory, `dstack-cluster-bench-${process.pid}-${number}`);
       mkdirSync(directory);
-      made.push(directory);
+      created.push(directory);
       setLimit(directory, parent.version, limitBytes);
-      // The right to make a cgroup is not yet the right to move a process into it.
+      // Permission to create a cgroup does not imply permission to move a process into it.
       execFileSync("/bin/sh", ["-c", enterCgroup, directory, "/bin/sh", "-c", ":"], {
         stdio: "pipe",
       });
@@ -48,7 +48,7 @@ export function createMemoryLimit(limitBytes: number, nodeCount: number): Memory
   const adaptNode: AdaptNode = (number, command) => ({
     ...command,
     program: "/bin/sh",
-    args: ["-c", enterCgroup, made[number - 1] ?? "", command.program, ...command.args],
+    args: ["-c", enterCgroup, created[number - 1] ?? "", command.program, ...command.args],
   });
   return { refusal: null, adaptNode, remove };
 }

@@ -22,7 +22,7 @@ export type Sizes = {
 export const memoryLimitBytes = 2 * 1_024 ** 3;
 
 /** @param factor 1 for the sizes that the goals are set for */
-export function sizesAt(factor: number): Sizes {
+export function scaleSizes(factor: number): Sizes {
   const scaled = (count: number) => Math.round(count * factor);
   return {
     values: { keys: scaled(200_000), valueBytes: 5_000, overwrites: scaled(20_000) },
@@ -52,12 +52,12 @@ export function checkDiskSpace(
   sizes: Sizes,
   freeBytes: number,
 ): string | null {
-  const neededBy = (part: Part) => baseBytes + storeBytes(part, sizes);
-  const [largest] = chosen.toSorted((a, b) => neededBy(b) - neededBy(a));
-  if (largest === undefined || neededBy(largest) <= freeBytes) return null;
-  const inGb = (bytes: number) => `${(bytes / 1e9).toFixed(1)} GB`;
+  const bytesNeeded = (part: Part) => baseBytes + storeBytes(part, sizes);
+  const [largest] = chosen.toSorted((a, b) => bytesNeeded(b) - bytesNeeded(a));
+  if (largest === undefined || bytesNeeded(largest) <= freeBytes) return null;
+  const formatGb = (bytes: number) => `${(bytes / 1e9).toFixed(1)} GB`;
   return (
-    `the part "${largest}" needs about ${inGb(neededBy(largest))} of disk space, and ${inGb(freeBytes)} are free; ` +
+    `the part "${largest}" needs about ${formatGb(bytesNeeded(largest))} of disk space, and ${formatGb(freeBytes)} are free; ` +
     "make room, leave that part out, or choose a smaller --size"
   );
 }

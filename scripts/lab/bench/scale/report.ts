@@ -1,6 +1,6 @@
 /** Compares the figures of `bench --scale` with their goals, and formats them for people. */
 import { columns } from "../../../lib/columns.ts";
-import { type Part, sizesAt } from "./plan.ts";
+import { type Part, scaleSizes } from "./plan.ts";
 import {
   defineRows,
   describePart,
@@ -48,19 +48,19 @@ export function compareFigures(
   size: number,
   figures: readonly Figure[],
 ): readonly Row[] {
-  const definitions = Object.entries(defineRows(sizesAt(size)));
+  const definitions = Object.entries(defineRows(scaleSizes(size)));
   return definitions
     .filter(([, definition]) => definition.part === part)
     .map(([id, definition]) => {
-      const figureOf = (side: Side) =>
+      const findFigure = (side: Side) =>
         figures.find((each) => each.row === id && each.side === side);
-      const [our, their] = [figureOf("ours"), figureOf("etcd")];
+      const [our, their] = [findFigure("ours"), findFigure("etcd")];
       const [ours, etcd] = [our?.value ?? null, their?.value ?? null];
       const ratio = ours === null || etcd === null || etcd === 0 ? null : ours / etcd;
       const { goal } = definition;
-      const judged = goal?.of === "ratio" ? ratio : ours;
-      const canJudge = goal !== null && judged !== null && our?.caveat !== "unlimited";
-      const isMet = canJudge ? meets(judged, goal) : null;
+      const compared = goal?.of === "ratio" ? ratio : ours;
+      const canJudge = goal !== null && compared !== null && our?.caveat !== "unlimited";
+      const isMet = canJudge ? meets(compared, goal) : null;
       const isEtcdEstimated = their?.caveat === "estimate";
       return { id, ...definition, ours, etcd, isEtcdEstimated, ratio, isMet };
     });
@@ -71,11 +71,11 @@ function meets(value: number, { is, bound }: Goal): boolean {
   return is === "at most" ? value <= bound : value >= bound;
 }
 
-export function reportScale({ size, rows, failures, notes }: ScaleFigures): string {
-  const sizes = sizesAt(size);
+export function formatScale({ size, rows, failures, notes }: ScaleFigures): string {
+  const sizes = scaleSizes(size);
   const [head = "", ...lines] = columns([
     ["", "ours", "etcd", "ratio", "goal", ""],
-    ...rows.map(cellsOf),
+    ...rows.map(toCells),
   ]);
   const table = rows.flatMap(({ part }, at) => {
     const title = rows[at - 1]?.part === part ? [] : [`${part}: ${describePart(part, sizes)}`];
@@ -91,7 +91,7 @@ export function reportScale({ size, rows, failures, notes }: ScaleFigures): stri
   ].join("\n");
 }
 
-function cellsOf({
+function toCells({
   label,
   digits,
   goal,

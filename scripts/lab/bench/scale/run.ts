@@ -13,12 +13,12 @@ import {
   type Recorder,
 } from "./measure.ts";
 import { createMemoryLimit } from "./memoryLimit.ts";
-import { checkDiskSpace, memoryLimitBytes, type Part, sizesAt } from "./plan.ts";
+import { checkDiskSpace, memoryLimitBytes, type Part, scaleSizes } from "./plan.ts";
 import {
   compareFigures,
   type Failure,
   type Figure,
-  reportScale,
+  formatScale,
   type ScaleFigures,
 } from "./report.ts";
 import { formatNumber } from "./rows.ts";
@@ -50,7 +50,7 @@ const nodeCountMax = 4;
 export async function runScale(options: ScaleOptions): Promise<ScaleFigures> {
   const { parts, size, etcd, dataDir } = options;
   const { bavail, bsize } = statfsSync(dataDir);
-  const shortage = checkDiskSpace(parts, sizesAt(size), bavail * bsize);
+  const shortage = checkDiskSpace(parts, scaleSizes(size), bavail * bsize);
   if (shortage !== null) throw new StartError(shortage);
   const notes = [
     ...(etcd === null ? ["etcd is not on the PATH, so this cluster is measured alone."] : []),
@@ -60,7 +60,7 @@ export async function runScale(options: ScaleOptions): Promise<ScaleFigures> {
   const results: ScaleFigures[] = [];
   for (const part of parts) {
     const result = await runPart(part, options);
-    complain(`\n${reportScale(result)}\n`);
+    complain(`\n${formatScale(result)}\n`);
     results.push(result);
   }
   return {
@@ -78,7 +78,7 @@ async function runPart(part: Part, options: ScaleOptions): Promise<ScaleFigures>
   const notes: string[] = [];
   const failedCalls = new Map<string, number>();
   const recorder: Recorder = {
-    sizes: sizesAt(size),
+    sizes: scaleSizes(size),
     seconds: options.seconds,
     warmUpSeconds: options.warmUp,
     record: ({ side }, row, value, caveat = null) => figures.push({ row, side, value, caveat }),

@@ -2,7 +2,7 @@ import { spawnSync } from "node:child_process";
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { tallyOf } from "../../../../scripts/build/ci/tally.ts";
+import { countTests } from "../../../../scripts/build/ci/tally.ts";
 import { describeSteps, parseSteps, slowestTests } from "../../../../scripts/build/ci/times.ts";
 import { temporaryFolder } from "../../../support/folders.ts";
 
@@ -22,15 +22,15 @@ const forgeFailed =
   "Ran 3 test suites in 2.1s: 8 tests passed, 2 failed, 0 skipped (10 total tests)\n";
 
 test("all suites are summed", () => {
-  expect(tallyOf(vitestPassed + forge + vitestColoured)).toEqual({ passed: 557, failed: 0 });
+  expect(countTests(vitestPassed + forge + vitestColoured)).toEqual({ passed: 557, failed: 0 });
 });
 
 test("failures of either kind are summed", () => {
-  expect(tallyOf(vitestFailed + forgeFailed)).toEqual({ passed: 13, failed: 3 });
+  expect(countTests(vitestFailed + forgeFailed)).toEqual({ passed: 13, failed: 3 });
 });
 
 test("files are not counted as tests", () => {
-  expect(tallyOf(" Test Files  3 failed | 38 passed (41)\n")).toEqual({ passed: 0, failed: 0 });
+  expect(countTests(" Test Files  3 failed | 38 passed (41)\n")).toEqual({ passed: 0, failed: 0 });
 });
 
 test("the last line tells, and the exit code agrees", async () => {

@@ -1,5 +1,8 @@
 import { expect, test } from "vitest";
-import { type Answer, createAnswerReader } from "../../../../scripts/lab/bench/load/answers.ts";
+import {
+  createResponseReader,
+  type HttpResponse,
+} from "../../../../scripts/lab/bench/load/answers.ts";
 import { runClosedLoop } from "../../../../scripts/lab/bench/load/closedLoop.ts";
 import { runOpenLoop } from "../../../../scripts/lab/bench/load/openLoop.ts";
 import { runProbe } from "../../../../scripts/lab/bench/load/probe.ts";
@@ -12,8 +15,8 @@ const wire =
 
 test("answers are read however their bytes are cut", () => {
   for (let size = 1; size <= wire.length; size++) {
-    const answers: Answer[] = [];
-    const read = createAnswerReader((answer) => answers.push(answer));
+    const answers: HttpResponse[] = [];
+    const read = createResponseReader((answer) => answers.push(answer));
     for (let at = 0; at < wire.length; at += size) read(Buffer.from(wire.slice(at, at + size)));
     expect(answers).toEqual([
       { status: 200, retryAfterSeconds: null, body: "{}" },
@@ -23,11 +26,11 @@ test("answers are read however their bytes are cut", () => {
 });
 
 test("what is no HTTP answer is named", () => {
-  const read = createAnswerReader(() => undefined);
+  const read = createResponseReader(() => undefined);
   expect(() => read(Buffer.from("220 mail\r\ncontent-length: 0\r\n\r\n"))).toThrow("status line");
-  expect(() => createAnswerReader(() => undefined)(Buffer.from("HTTP/1.1 200 OK\r\n\r\n"))).toThrow(
-    "Content-Length",
-  );
+  expect(() =>
+    createResponseReader(() => undefined)(Buffer.from("HTTP/1.1 200 OK\r\n\r\n")),
+  ).toThrow("Content-Length");
 });
 
 const load = { perSecond: 500, seconds: 0.2, connections: 10, depthMax: 1, timeoutMs: patienceMs };

@@ -2,14 +2,14 @@ import type { RequestListener } from "node:http";
 import { connect, createServer as createTcpServer, type Socket } from "node:net";
 import { expect, onTestFinished, test, vi } from "vitest";
 import {
-  firstAcknowledgement,
-  untilShown,
+  waitForAcknowledgement,
+  waitUntilVisible,
   writeNewest,
 } from "../../../../scripts/lab/bench/recovery/acknowledgement.ts";
 import { type Fault, faults } from "../../../../scripts/lab/bench/recovery/faults.ts";
 import { measureRecovery } from "../../../../scripts/lab/bench/recovery/measure.ts";
 import { openPeerNetwork } from "../../../../scripts/lab/bench/recovery/network.ts";
-import { reportRecovery } from "../../../../scripts/lab/bench/recovery/report.ts";
+import { formatRecovery } from "../../../../scripts/lab/bench/recovery/report.ts";
 import type { Subject } from "../../../../scripts/lab/bench/subject.ts";
 import { ownersAreKnown } from "../../../../scripts/local/network/owner.ts";
 import { listen } from "../../../../scripts/local/network/peerProxy.ts";
@@ -53,13 +53,13 @@ test("a service is back when one of its members acknowledges, though the struck 
   };
   const subject = await subjectOf(hangs, refuses, elects);
   const sinceMs = performance.now();
-  expect(await firstAcknowledgement(subject, 0)).toBeGreaterThan(sinceMs);
+  expect(await waitForAcknowledgement(subject, 0)).toBeGreaterThan(sinceMs);
   expect(asked).toBeGreaterThan(3);
 });
 
 test("a struck leader that acknowledges a write is an error", async () => {
   const subject = await subjectOf(acknowledges, refuses, refuses);
-  await expect(firstAcknowledgement(subject, 0)).rejects.toThrow("fake0 acknowledged a write");
+  await expect(waitForAcknowledgement(subject, 0)).rejects.toThrow("fake0 acknowledged a write");
 });
 
 test("the newest write is one that the others acknowledged", async () => {
@@ -77,7 +77,7 @@ test("a member is whole once its own read shows the newest write", async () => {
     shown += 1;
     response.end(`{"at": ${shown}}`);
   };
-  await untilShown(await subjectOf(hangs, catchesUp, hangs), { position: 1, newest: 7 });
+  await waitUntilVisible(await subjectOf(hangs, catchesUp, hangs), { position: 1, newest: 7 });
   expect(shown).toBe(7);
 });
 
@@ -94,7 +94,7 @@ test("no write is sent before the strike is done, and the leader is healed once 
   }, others);
   const fault: Fault = {
     name: "fake",
-    strike: async () => {
+    inject: async () => {
       await new Promise((resolve) => setImmediate(resolve));
       happened.push("struck");
     },
@@ -109,8 +109,8 @@ test("no write is sent before the strike is done, and the leader is healed once 
 
 test("without anything in the path, nothing is cut off", async () => {
   const partition = faults.find(({ name }) => name === "partition");
-  await expect(partition?.strike(await subjectOf(hangs), 0)).rejects.toThrow(
-    "nothing is in the path of fake",
+  await expect(partition?.inject(await subjectOf(hangs), 0)).rejects.toThrow(
+    "there is no proxy between the members of fake",
   );
 });
 
@@ -147,12 +147,12 @@ test.runIf(ownersAreKnown)("who is cut off reaches nobody, the others do", async
     return socket;
   };
   const [toB, toC] = [dial(1), dial(2)];
-  network.cutOff(1);
+  network.isolate(1);
   toB.write("held back");
   toC.write("passes");
   await vi.waitFor(() => expect(received[2]).toBe("passes"), patience);
   expect(received[1]).toBe("");
-  network.mend();
+  network.heal();
   await vi.waitFor(() => expect(received[1]).toBe("held back"), patience);
 });
 
@@ -163,7 +163,7 @@ test("the report has the least, the median and the most of each fault, and the r
     recoveries: unavailable.map((unavailableMs) => ({ unavailableMs, wholeMs: 50 })),
   });
   const measured = [of("ours", 1_200, 900, 1_000), of("theirs", 2_000, 1_900, 2_600)];
-  const report = reportRecovery({ times: 3, measured });
+  const report = formatRecovery({ times: 3, measured });
   expect(report).toContain("3 times each way; a proxy in every path");
   expect(report).toMatch(/^pause +ours +900 +1000 +1200 +50 +50 +50$/m);
   expect(report).toMatch(/^pause +theirs +1900 +2000 +2600 +50 +50 +50$/m);

@@ -11,17 +11,17 @@ import {
 } from "../../../../../node/src/http/http2/hpack.ts";
 import {
   createFrameReader,
+  encodePreface,
+  encodeRequestHeaders,
   endsStream,
   type Frame,
   flags,
   frame,
-  greeting,
-  headOf,
+  initialWindow,
   prefixBytes,
   replyTo,
   settingInitialWindow,
   types,
-  windowFirst,
   windowUpdate,
   withPrefix,
 } from "./frames.ts";
@@ -62,10 +62,10 @@ const renewBytes = 65_536;
 
 /** @param silenceMsMax the connection is closed if nothing is sent or received for this long */
 export function openChannel(url: URL, path: string, silenceMsMax = 60_000): Channel {
-  const head = headOf(url, path);
+  const head = encodeRequestHeaders(url, path);
   const table = newTable();
   const socket = connect({ host: url.hostname, port: Number(url.port), noDelay: true });
-  const windows = { connection: windowFirst, stream: windowFirst };
+  const windows = { connection: initialWindow, stream: initialWindow };
   let current: Call | null = null;
   let stream = -1;
   let receivedBytes = 0;
@@ -89,7 +89,7 @@ export function openChannel(url: URL, path: string, silenceMsMax = 60_000): Chan
     const reply = replyTo(received);
     if (reply !== null) socket.write(reply);
     const call = received.stream === stream ? current : null;
-    if (type === types.settings) windows.stream = initialWindowIn(payload) ?? windows.stream;
+    if (type === types.settings) windows.stream = parseInitialWindow(payload) ?? windows.stream;
     else if (type === types.windowUpdate) {
       if (received.stream === 0) windows.connection += payload.readUInt32BE(0);
       else if (call !== null) call.granted += payload.readUInt32BE(0);
@@ -106,7 +106,7 @@ export function openChannel(url: URL, path: string, silenceMsMax = 60_000): Chan
   }
 
   const readFrames = createFrameReader(onFrame);
-  socket.write(greeting());
+  socket.write(encodePreface());
   socket.on("data", (bytes: Buffer) => {
     readFrames(bytes);
     if (current !== null) send(current);
@@ -155,7 +155,7 @@ function settle({ result, received, headers }: Call): void {
 }
 
 /** @returns null if these settings leave the streams' initial window as it is */
-function initialWindowIn(settings: Buffer): number | null {
+function parseInitialWindow(settings: Buffer): number | null {
   for (let at = 0; at < settings.length; at += 6) {
     if (settings.readUInt16BE(at) === settingInitialWindow) return settings.readUInt32BE(at + 2);
   }

@@ -2,19 +2,19 @@
 import { connect } from "node:net";
 import { connect as connectTls } from "node:tls";
 import {
-  bodyOf,
   createFrameReader,
   createMessageReader,
+  encodeBody,
+  encodePreface,
+  encodeRequest,
+  encodeRequestHeaders,
   endsStream,
-  greeting,
-  headOf,
   isData,
   replyTo,
-  requestOn,
 } from "./frames.ts";
 
 export type GrpcConnection = {
-  /** Begins a call. @param body made by `unaryBody` or `streamBody` */
+  /** Starts a call. @param body made by `unaryBody` or `streamBody` */
   call(body: Buffer): void;
   close(): void;
 };
@@ -25,21 +25,21 @@ export type GrpcEvents = {
   readonly onEnd: () => void;
 };
 
-export const unaryBody = (message: Uint8Array): Buffer => bodyOf(message, { isLast: true });
-export const streamBody = (message: Uint8Array): Buffer => bodyOf(message, { isLast: false });
+export const unaryBody = (message: Uint8Array): Buffer => encodeBody(message, { isLast: true });
+export const streamBody = (message: Uint8Array): Buffer => encodeBody(message, { isLast: false });
 
 /** @param path the method's path, such as "/etcdserverpb.KV/Put" */
 export function openGrpc(url: URL, path: string, { onMessage, onEnd }: GrpcEvents): GrpcConnection {
-  const head = headOf(url, path);
+  const head = encodeRequestHeaders(url, path);
   const address = { host: url.hostname, port: Number(url.port), noDelay: true };
-  // Certificates are not checked: whose they are has no bearing on how fast the server answers.
+  // Certificates are not checked, because they do not affect how fast the server responds.
   const socket =
     url.protocol === "https:"
       ? connectTls({ ...address, rejectUnauthorized: false, ALPNProtocols: ["h2"] })
       : connect(address);
   const readMessages = createMessageReader(onMessage);
   let stream = -1;
-  socket.write(greeting());
+  socket.write(encodePreface());
   socket.on(
     "data",
     createFrameReader((frame) => {
@@ -55,7 +55,7 @@ export function openGrpc(url: URL, path: string, { onMessage, onEnd }: GrpcEvent
   return {
     call(body) {
       stream += 2;
-      socket.write(requestOn(stream, stream === 1 ? head.first : head.later, body));
+      socket.write(encodeRequest(stream, stream === 1 ? head.first : head.later, body));
     },
     close: () => socket.destroy(),
   };

@@ -18,7 +18,7 @@ export const types = {
 };
 export const flags = { ack: 0x1, endStream: 0x1, endHeaders: 0x4 } as const;
 const windowMax = 2 ** 31 - 1;
-export const windowFirst = 65_535;
+export const initialWindow = 65_535;
 export const settingInitialWindow = 4;
 
 export type Frame = {
@@ -39,14 +39,14 @@ export function frame(type: number, flagBits: number, stream: number, payload: U
 }
 
 /** The client's first bytes. They let the server send as much as it can during a benchmark. */
-export function greeting(): Buffer {
+export function encodePreface(): Buffer {
   const settings = Buffer.alloc(6);
   settings.writeUInt16BE(settingInitialWindow, 0);
   settings.writeUInt32BE(windowMax, 2);
   return Buffer.concat([
     Buffer.from("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"),
     frame(types.settings, 0, 0, settings),
-    windowUpdate(windowMax - windowFirst),
+    windowUpdate(windowMax - initialWindow),
   ]);
 }
 
@@ -72,39 +72,42 @@ export function endsStream({ type, flags: bits }: Frame): boolean {
 }
 
 /** Headers of one connection's requests: `first` fills the server's table, `later` refers to it. */
-export type Head = { readonly first: Buffer; readonly later: Buffer };
+export type RequestHeaders = { readonly first: Buffer; readonly later: Buffer };
 
 /** @param url its password, if it has one, is sent as the token */
-export function headOf(url: URL, path: string): Head {
-  const token = url.password === "" ? [] : [Buffer.from([0x40]), text("token"), text(url.password)];
+export function encodeRequestHeaders(url: URL, path: string): RequestHeaders {
+  const token =
+    url.password === ""
+      ? []
+      : [Buffer.from([0x40]), encodeString("token"), encodeString(url.password)];
   const scheme = url.protocol === "https:" ? 0x87 : 0x86;
   const first = Buffer.concat([
     Buffer.from([0x83, scheme, 0x44]),
-    text(path),
+    encodeString(path),
     Buffer.from([0x41]),
-    text(url.host),
+    encodeString(url.host),
     Buffer.from([0x5f]),
-    text("application/grpc"),
+    encodeString("application/grpc"),
     Buffer.from([0x40]),
-    text("te"),
-    text("trailers"),
+    encodeString("te"),
+    encodeString("trailers"),
     ...token,
   ]);
   // Indexes of the table, newest entry first, from 62 on: the token, te, content-type, authority, path.
   const indexes = [0xc2, 0xc1, 0xc0, 0xbf, 0xbe].slice(token.length === 0 ? 1 : 0);
   const later = Buffer.from([0x83, scheme, ...indexes]);
-  const ofHead = (block: Buffer) => frame(types.headers, flags.endHeaders, 0, block);
-  return { first: ofHead(first), later: ofHead(later) };
+  const toHeadersFrame = (block: Buffer) => frame(types.headers, flags.endHeaders, 0, block);
+  return { first: toHeadersFrame(first), later: toHeadersFrame(later) };
 }
 
 /** A header's name or value, of at most 254 ASCII characters. From 127 on, its length takes a second byte. */
-function text(value: string): Buffer {
+function encodeString(value: string): Buffer {
   const length = value.length < 127 ? [value.length] : [127, value.length - 127];
   return Buffer.from([...length, ...Buffer.from(value)]);
 }
 
 /** A gRPC message in an HTTP/2 frame. */
-export function bodyOf(message: Uint8Array, { isLast }: { readonly isLast: boolean }): Buffer {
+export function encodeBody(message: Uint8Array, { isLast }: { readonly isLast: boolean }): Buffer {
   return frame(types.data, isLast ? flags.endStream : 0, 0, withPrefix(message));
 }
 
@@ -116,7 +119,7 @@ export function withPrefix(message: Uint8Array): Buffer {
 }
 
 /** @returns head and body on that stream */
-export function requestOn(stream: number, head: Buffer, body: Buffer): Buffer {
+export function encodeRequest(stream: number, head: Buffer, body: Buffer): Buffer {
   const bytes = Buffer.allocUnsafe(head.length + body.length);
   bytes.set(head);
   bytes.set(body, head.length);
@@ -125,7 +128,7 @@ export function requestOn(stream: number, head: Buffer, body: Buffer): Buffer {
   return bytes;
 }
 
-/** @returns a function that takes the next bytes, wherever they are cut */
+/** @returns a function that takes the next chunk of bytes */
 export function createFrameReader(onFrame: (frame: Frame) => void): (bytes: Buffer) => void {
   let pending: Buffer = Buffer.alloc(0);
   return (bytes) => {
@@ -142,7 +145,7 @@ export function createFrameReader(onFrame: (frame: Frame) => void): (bytes: Buff
   };
 }
 
-/** @returns a function that takes the next bytes of answers, and passes on bare messages */
+/** @returns a function that takes the next chunk of response bytes, and emits each message without its prefix */
 export function createMessageReader(onMessage: (message: Buffer) => void): (bytes: Buffer) => void {
   let pending: Buffer = Buffer.alloc(0);
   return (bytes) => {

@@ -4,10 +4,10 @@ import { watchResponse } from "../../../../../node/src/stateMachine/etcd/schema.
 import { decode } from "../../../../../node/src/stateMachine/etcd/wire.ts";
 import { becomes } from "../../../../lib/wait.ts";
 import type { ClosedLoopResult } from "../closedLoop.ts";
-import { latenciesOf } from "../openLoop.ts";
+import { summarizeLatencies } from "../openLoop.ts";
 import { runCalls } from "./callLoop.ts";
 import { openGrpc } from "./connection.ts";
-import type { EtcdOrder } from "./load.ts";
+import type { EtcdLoadOptions } from "./load.ts";
 import { leaseBodies, leasePrefix, paths, watchBody } from "./operations.ts";
 
 /** The shortest time that etcd grants. */
@@ -15,11 +15,13 @@ const ttlSeconds = 2;
 const lateMsMax = 10_000;
 
 /**
- * @returns figures of the leases that ended. Latencies are how late they ended, with the time
- *   counted from the sending of the grant; failed are those that ended early, or not at all
+ * @returns figures for the leases that expired. A latency is how late a lease expired, counted from when its grant was
+ * sent. Leases that expired early or not at all count as failed.
  */
-export async function runLeases(order: Omit<EtcdOrder, "workload">): Promise<ClosedLoopResult> {
-  const { leader, connections, seconds } = order;
+export async function runLeases(
+  options: Omit<EtcdLoadOptions, "workload">,
+): Promise<ClosedLoopResult> {
+  const { leader, connections, seconds } = options;
   const dueMs = new Map<string, number>();
   const lateMs: number[] = [];
   let early = 0;
@@ -45,12 +47,12 @@ export async function runLeases(order: Omit<EtcdOrder, "workload">): Promise<Clo
   return {
     perSecond: lateMs.length / elapsedSeconds,
     failed: failed + early + dueMs.size,
-    latencyMs: latenciesOf(lateMs),
+    latencyMs: summarizeLatencies(lateMs),
     elapsedSeconds,
   };
 }
 
-/** @param dueMs is given each key with the time at which it may go */
+/** @param dueMs receives each key with the earliest time at which it may expire */
 async function grantFor(seconds: number, url: string, dueMs: Map<string, number>): Promise<void> {
   const [grants, puts] = [createCaller(url, paths.grant), createCaller(url, paths.put)];
   const endsMs = performance.now() + seconds * 1_000;
@@ -59,28 +61,28 @@ async function grantFor(seconds: number, url: string, dueMs: Map<string, number>
     const { key, grant, put } = leaseBodies(number, ttlSeconds);
     const due = performance.now() + ttlSeconds * 1_000;
     if ((await grants.call(grant)) && (await puts.call(put))) dueMs.set(key, due);
-    await delay(everyMs);
+    await delay(grantIntervalMs);
   }
   for (const each of [grants, puts]) each.close();
 }
 
 /** Pause between grants: how fast leases can be granted is not what is measured. */
-const everyMs = 5;
+const grantIntervalMs = 5;
 
 function createCaller(url: string, path: string) {
-  let isAnswered = false;
-  let ended: (isAnswered: boolean) => void = () => undefined;
+  let hasResponse = false;
+  let ended: (hasResponse: boolean) => void = () => undefined;
   const connection = openGrpc(new URL(url), path, {
     onMessage() {
-      isAnswered = true;
+      hasResponse = true;
     },
-    onEnd: () => ended(isAnswered),
+    onEnd: () => ended(hasResponse),
   });
   return {
     ...connection,
     /** @returns whether it succeeded */
     call(body: Buffer): Promise<boolean> {
-      isAnswered = false;
+      hasResponse = false;
       return new Promise((resolve) => {
         ended = resolve;
         connection.call(body);

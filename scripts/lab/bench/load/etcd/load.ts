@@ -7,7 +7,7 @@ import { runWatchers } from "./watchers.ts";
 export const workloads = ["put", "txn", "range", "watch", "lease"] as const;
 export type Workload = (typeof workloads)[number];
 
-export type EtcdOrder = {
+export type EtcdLoadOptions = {
   readonly workload: Workload;
   /** Gets the writes. */
   readonly leader: string;
@@ -17,17 +17,17 @@ export type EtcdOrder = {
   readonly seconds: number;
 };
 
-export function runEtcdLoad({ workload, ...order }: EtcdOrder): Promise<ClosedLoopResult> {
+export function runEtcdLoad({ workload, ...options }: EtcdLoadOptions): Promise<ClosedLoopResult> {
   switch (workload) {
     case "put":
     case "txn":
-      return runCalls({ ...order, url: order.leader, operation: workload });
+      return runCalls({ ...options, url: options.leader, operation: workload });
     case "range":
-      return runCalls({ ...order, url: order.follower, operation: workload });
+      return runCalls({ ...options, url: options.follower, operation: workload });
     case "watch":
-      return runWatchers(order);
+      return runWatchers(options);
     case "lease":
-      return runLeases(order);
+      return runLeases(options);
     default:
       return workload satisfies never;
   }

@@ -27,15 +27,17 @@ const keyCount = 1_000;
 const value = bytesOf("v".repeat(100));
 export const benchPrefix = "bench/";
 export const leasePrefix = "leased/";
-const keyOf = (prefix: string, number: number) => bytesOf(`${prefix}${number}`.padEnd(32, "."));
+const makeKey = (prefix: string, number: number) => bytesOf(`${prefix}${number}`.padEnd(32, "."));
 
 /** One body for each key, to be sent in turn. */
-export function bodiesOf(operation: Operation): readonly Buffer[] {
-  return Array.from({ length: keyCount }, (_, number) => unaryBody(messageOf(operation, number)));
+export function encodeBodies(operation: Operation): readonly Buffer[] {
+  return Array.from({ length: keyCount }, (_, number) =>
+    unaryBody(encodeMessage(operation, number)),
+  );
 }
 
-function messageOf(operation: Operation, number: number): Uint8Array {
-  const key = keyOf(benchPrefix, number);
+function encodeMessage(operation: Operation, number: number): Uint8Array {
+  const key = makeKey(benchPrefix, number);
   const put = create(putRequest, { key, value });
   switch (operation) {
     case "put":
@@ -65,7 +67,7 @@ export function watchBody(prefix: string): Buffer {
 /** A lease, and a key that is attached to it. */
 export function leaseBodies(number: number, ttlSeconds: number) {
   const lease = { ID: BigInt(number), TTL: ttlSeconds };
-  const key = keyOf(leasePrefix, number);
+  const key = makeKey(leasePrefix, number);
   return {
     key,
     grant: unaryBody(encode(leaseGrantRequest, lease)),

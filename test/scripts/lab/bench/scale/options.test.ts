@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { parseBenchOptions } from "../../../../../scripts/commands/bench/cli.ts";
 import { describeEtcdVersion } from "../../../../../scripts/lab/bench/etcd.ts";
-import { checkDiskSpace, parts, sizesAt } from "../../../../../scripts/lab/bench/scale/plan.ts";
+import { checkDiskSpace, parts, scaleSizes } from "../../../../../scripts/lab/bench/scale/plan.ts";
 
 test("--scale runs all parts at full size, with short loads", () => {
   expect(parseBenchOptions(["--scale"])).toMatchObject({ scale: parts, size: 1, seconds: 3 });
@@ -15,7 +15,7 @@ test("parts run once each, in the given order and size", () => {
     size: 0.01,
     seconds: 7,
   });
-  expect(sizesAt(0.01)).toMatchObject({
+  expect(scaleSizes(0.01)).toMatchObject({
     large: { keys: 10_000, valueBytes: 5_000, overwrites: 2_000 },
     watchers: 100,
     leases: 1_000,
@@ -36,11 +36,11 @@ test.each([
 });
 
 test("the disk must hold the largest chosen part", () => {
-  expect(checkDiskSpace(parts, sizesAt(1), 20e9)).toMatch(
+  expect(checkDiskSpace(parts, scaleSizes(1), 20e9)).toMatch(
     /"large" needs about 37\.7 GB .* 20\.0 GB are free/,
   );
-  expect(checkDiskSpace(["values", "keys"], sizesAt(1), 13e9)).toBeNull();
-  expect(checkDiskSpace(parts, sizesAt(0.1), 20e9)).toBeNull();
+  expect(checkDiskSpace(["values", "keys"], scaleSizes(1), 13e9)).toBeNull();
+  expect(checkDiskSpace(parts, scaleSizes(0.1), 20e9)).toBeNull();
 });
 
 test.each([

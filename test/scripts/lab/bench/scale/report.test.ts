@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import {
   compareFigures,
   type Figure,
-  reportScale,
+  formatScale,
 } from "../../../../../scripts/lab/bench/scale/report.ts";
 import type { RowId } from "../../../../../scripts/lab/bench/scale/rows.ts";
 
@@ -54,7 +54,7 @@ test("the table shows sizes, ratios, goals, estimates, missing figures and failu
     figure("keys.list", "ours", 2),
     figure("keys.list", "etcd", 80, "estimate"),
   ];
-  const report = reportScale({
+  const report = formatScale({
     size: 0.5,
     rows: compareFigures("keys", 0.5, figures),
     failures: [{ part: "keys", reason: "node4 has ended" }],
