@@ -8,6 +8,7 @@ import { cpus } from "node:os";
 import { join, resolve } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { makeFolder } from "../../../node/src/folder.ts";
+import { startDstackCluster } from "../../lab/bench/dstackCluster.ts";
 import {
   describeEtcdVersion,
   findEtcd,
@@ -17,7 +18,6 @@ import {
 } from "../../lab/bench/etcd.ts";
 import { enablePermissions } from "../../lab/bench/gateway.ts";
 import { createInterruptSignal, rejectOnAbort } from "../../lab/bench/interruption.ts";
-import { startDstackCluster } from "../../lab/bench/ours.ts";
 import { measureOverload } from "../../lab/bench/overload/measure.ts";
 import { formatOverload } from "../../lab/bench/overload/report.ts";
 import { kill } from "../../lab/bench/recovery/faults.ts";

@@ -2,7 +2,7 @@
 import { connect } from "node:net";
 import { connect as connectTls } from "node:tls";
 import type { Target } from "../subject.ts";
-import { createResponseReader, type HttpResponse } from "./answers.ts";
+import { createResponseReader, type HttpResponse } from "./responses.ts";
 
 export type Connection = {
   /** @param dueMs when the request was meant to be sent: latencies count from there */

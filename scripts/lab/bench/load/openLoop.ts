@@ -5,8 +5,8 @@
 
 import { percentile } from "../../../lib/percentile.ts";
 import { becomes } from "../../../lib/wait.ts";
-import type { HttpResponse } from "./answers.ts";
 import { type Connection, formatRequest, openConnection } from "./connection.ts";
+import type { HttpResponse } from "./responses.ts";
 
 export type OpenLoopOptions = {
   /** Origins; requests go to them in turn. */

@@ -5,9 +5,9 @@ import { makeFolder } from "../../../../node/src/folder.ts";
 import { reasonOf } from "../../../lib/failure.ts";
 import { complain } from "../../../lib/terminal.ts";
 import type { AdaptNode } from "../../../local/context.ts";
+import { startDstackCluster } from "../dstackCluster.ts";
 import { startEtcd } from "../etcd.ts";
 import { rejectOnAbort } from "../interruption.ts";
-import { startDstackCluster } from "../ours.ts";
 import type { GrowingSubject } from "../subject.ts";
 import type { Side } from "./report.ts";
 

@@ -1,11 +1,11 @@
 import { expect, test } from "vitest";
-import {
-  createResponseReader,
-  type HttpResponse,
-} from "../../../../scripts/lab/bench/load/answers.ts";
 import { runClosedLoop } from "../../../../scripts/lab/bench/load/closedLoop.ts";
 import { runOpenLoop } from "../../../../scripts/lab/bench/load/openLoop.ts";
 import { runProbe } from "../../../../scripts/lab/bench/load/probe.ts";
+import {
+  createResponseReader,
+  type HttpResponse,
+} from "../../../../scripts/lab/bench/load/responses.ts";
 import { patienceMs } from "../../../support/patience.ts";
 import { pauseUntil } from "../../../support/pauses.ts";
 import { serveHttp } from "../../../support/servers.ts";
