@@ -5,8 +5,13 @@
  * `src/console/`, because the node serves everything in that folder.
  */
 import type { CallsOf, Declared, ResultOf, RoutesOf } from "../client/callTypes.ts";
-import type { LiveReport } from "../src/runtime/report/live.ts";
-import type { LogRecord, MemberStatus, NodeStatus, PeerLink } from "../src/runtime/service.ts";
+import type {
+  LiveReport,
+  LogRecord,
+  MemberStatus,
+  NodeStatus,
+  PeerLink,
+} from "../src/runtime/service.ts";
 import type { benchmark } from "../src/services/benchmark/index.ts";
 import type { deployments } from "../src/services/deployments/index.ts";
 import type { governance } from "../src/services/governance/index.ts";
@@ -60,6 +65,7 @@ export type KeyValue = {
   readonly version: string;
   readonly lease?: string;
 };
+
 export type EtcdResponses = {
   "kv/range": { header: { revision: string }; kvs?: KeyValue[]; count?: string };
   "kv/txn": { succeeded?: boolean };

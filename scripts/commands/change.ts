@@ -6,10 +6,11 @@ import { type About, exitCodes, newCommand, type Result } from "../lib/command.t
 import { elapsed } from "../lib/elapsed.ts";
 import { ChangeError } from "../lib/failure.ts";
 import { say } from "../lib/terminal.ts";
-import { recordOfRunning, requestChange } from "../local/control/client.ts";
+import { requestChange } from "../local/control/client.ts";
 import { type ChangeRequest, timeoutSecondsMax } from "../local/control/words.ts";
-import { nodeName, nodeUrl } from "../local/node.ts";
+import { nodeName, nodeUrl } from "../target/addresses.ts";
 import { findLocalCluster } from "../target/find.ts";
+import { recordOfRunning } from "../target/runningCluster.ts";
 
 type Parsed = {
   readonly dataDir: string;

@@ -8,7 +8,7 @@ import { columns } from "../lib/columns.ts";
 import { exitCodes, newCommand, type Result } from "../lib/command.ts";
 import { complain } from "../lib/terminal.ts";
 import { fetchIdentities } from "../local/members/identities.ts";
-import { nodeName } from "../local/node.ts";
+import { nodeName } from "../target/addresses.ts";
 
 type Parsed = { readonly dataDir: string; readonly compose?: string };
 

@@ -15,7 +15,7 @@ import { patientEndpoint } from "../lib/patientEndpoint.ts";
 import { viemAt } from "../lib/viem.ts";
 import { confirmAndSend } from "../operations/deploy/confirmAndSend.ts";
 import type { Address } from "../operations/deploy/deployment.ts";
-import type { Step } from "../operations/deploy/plan.ts";
+import type { Step } from "../operations/deploy/planTypes.ts";
 import { hasCode } from "../operations/deploy/sendSteps.ts";
 import { chainSignsFor, openSigner, type SignerOptions } from "../operations/deploy/signer.ts";
 import { findLocalCluster } from "../target/find.ts";

@@ -11,7 +11,7 @@ import type { Contracts } from "../contracts/contracts.ts";
 import { ChangeError } from "../lib/failure.ts";
 import type { Blocks } from "../local/chain/blocks.ts";
 import type { LeverRequest } from "../local/control/words.ts";
-import { nodeName } from "../local/node.ts";
+import { nodeName } from "../target/addresses.ts";
 import type { Observation } from "./observation.ts";
 
 export type Breakable = {

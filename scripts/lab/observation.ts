@@ -24,8 +24,6 @@ export type Observation = {
 };
 
 export const agentlessMark: Mark = { text: "no guest agent", hampers: true };
-export const cutOffMark: Mark = { text: "cut off", hampers: true };
-
 /** The timeout of the second request to a node that missed the first. */
 const secondTimeoutMs = 5_000;
 

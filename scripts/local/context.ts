@@ -18,7 +18,7 @@ import {
 import { portsInUse, portsOf, requireFree } from "../target/ports.ts";
 import { type ClusterRecord, numbersIn, readRecord, writeRecord } from "../target/record.ts";
 import { repairChainState } from "./chain/chainState.ts";
-import type { Levers } from "./control/faults.ts";
+import type { Levers } from "./control/injectors.ts";
 import { planCluster, requireStopped, type Wishes } from "./plan.ts";
 import { findPrograms, type Programs } from "./programs.ts";
 

@@ -6,13 +6,14 @@
  */
 
 import { reasonOf, StartError } from "../lib/failure.ts";
+import { nodeName, nodeUrl, rpcUrlOf } from "../target/addresses.ts";
 import { controlSocket, removeFarSockets } from "../target/layout.ts";
 import { numbersIn } from "../target/record.ts";
 import { keepChainStateCopied } from "./chain/chainState.ts";
+import type { Cluster } from "./clusterType.ts";
 import { type ClusterOptions, type Context, prepare } from "./context.ts";
 import { openControl } from "./control/server.ts";
-import { type Cluster, handleOf, startChain } from "./handle.ts";
-import { nodeName, nodeUrl, rpcUrlOf } from "./node.ts";
+import { handleOf, startChain } from "./handle.ts";
 import { agentsName, blocksMs, startAgents, startNode, waitUntilServing } from "./nodes.ts";
 import { type NodeAtStart, provision } from "./provision.ts";
 

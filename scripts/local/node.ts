@@ -5,13 +5,10 @@ import { reasonOf } from "../lib/failure.ts";
 import { get } from "../lib/get.ts";
 import { readJson } from "../lib/readJson.ts";
 import type { Service } from "../lib/supervisor.ts";
+import { nodeName, nodeUrl, rpcUrlOf, type ServedBy } from "../target/addresses.ts";
 import { attestationRoot, guestSocket, type Layout } from "../target/layout.ts";
-import { chainPortOf, host, nodePortsOf, pccsPortOf } from "../target/ports.ts";
-import type { ClusterRecord } from "../target/record.ts";
+import { host, nodePortsOf, pccsPortOf } from "../target/ports.ts";
 import type { Programs } from "./programs.ts";
-
-/** The settings from which nodes' URLs follow. */
-type ServedBy = Pick<ClusterRecord, "basePort" | "tls">;
 
 export type NodeOptions = ServedBy & {
   readonly number: number;
@@ -81,18 +78,6 @@ function trustEnvironment(basePort: number, socketDir: string): Readonly<Record<
     ATTESTATION_ROOT: attestationRoot(socketDir),
     PCCS_URL: `http://${host}:${pccsPortOf(basePort)}`,
   };
-}
-
-export function nodeName(number: number): string {
-  return `node${number}`;
-}
-
-export function nodeUrl({ basePort, tls }: ServedBy, number: number): string {
-  return `${tls ? "https" : "http"}://${host}:${nodePortsOf(basePort, number).http}`;
-}
-
-export function rpcUrlOf(basePort: number): string {
-  return `http://${host}:${chainPortOf(basePort)}`;
 }
 
 /** Whether the node is a member in good standing that hears its leader. */

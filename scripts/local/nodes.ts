@@ -3,10 +3,11 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { StartError } from "../lib/failure.ts";
 import { becomes } from "../lib/wait.ts";
+import { nodeName, nodeUrl } from "../target/addresses.ts";
 import { pccsPortOf } from "../target/ports.ts";
 import { agentsListen, agentsService } from "./agents.ts";
 import type { Context } from "./context.ts";
-import { nodeName, nodeService, nodeUrl, serves, whyNotServing } from "./node.ts";
+import { nodeService, serves, whyNotServing } from "./node.ts";
 
 /** The process that serves the guest agents of the first nodes. */
 export const agentsName = "simulator";

@@ -1,12 +1,11 @@
-/** Plans a start: its options, compared with the content of the data directory. */
 import { resolve } from "node:path";
 import { StartError } from "../lib/failure.ts";
 import { isRunning } from "../lib/identity.ts";
-import { shellWord } from "../lib/shellWord.ts";
+import { nodeName } from "../target/addresses.ts";
 import type { Layout } from "../target/layout.ts";
 import { firstNumbers } from "../target/ports.ts";
 import type { ClusterRecord, RecordedNode } from "../target/record.ts";
-import { nodeName } from "./node.ts";
+import { stopCommand } from "../target/runningCluster.ts";
 
 /** The user's options; `undefined` takes the value of the data directory, or else the default. */
 export type Wishes = {
@@ -75,26 +74,6 @@ export function requireStopped(held: ClusterRecord | null, layout: Layout): void
     `an earlier start on ${layout.dataDir} was killed and left behind: ${list}; ` +
       `${stopCommand(layout)} ends them`,
   );
-}
-
-/** The command that stops the cluster on this directory. */
-export function stopCommand(layout: Layout): string {
-  return commandOn("stop", layout);
-}
-
-/** The command that starts, or resumes, a cluster on this directory. */
-export function startCommand(layout: Layout): string {
-  return commandOn("start", layout);
-}
-
-function commandOn(command: string, layout: Layout): string {
-  return `\`npx dstack-cluster ${command}${whereText(layout)}\``;
-}
-
-/** The option that commands need for this directory, with a space before; none for the default. */
-export function whereText({ dataDir }: Layout): string {
-  const isDefault = dataDir === `${process.cwd()}/.cluster`;
-  return isDefault ? "" : ` --data-dir ${shellWord(dataDir)}`;
 }
 
 /** Members are on the chain: a start does not change them. They report new addresses themselves. */

@@ -14,7 +14,6 @@ export type Programs = {
   readonly nodeMain: string;
 };
 
-export const projectRoot = fileURLToPath(new URL("../..", import.meta.url));
 const simulatorMain = fileURLToPath(new URL("../../simulator/src/main.ts", import.meta.url));
 const nodeMain = fileURLToPath(new URL("../../node/src/main.ts", import.meta.url));
 

@@ -1,11 +1,11 @@
 /** The set-up of a start: the contract, and its record of each node. */
 
 import { reasonOf, StartError } from "../lib/failure.ts";
+import { nodeName, rpcUrlOf } from "../target/addresses.ts";
 import { guestSocket } from "../target/layout.ts";
 import type { ClusterRecord, RecordedNode } from "../target/record.ts";
 import type { Deployment, SetUp, SetUpRequest } from "./chain/setup.ts";
 import type { Context } from "./context.ts";
-import { nodeName, rpcUrlOf } from "./node.ts";
 import { answerTimeoutMs, blocksMs } from "./nodes.ts";
 
 export type Provision = {

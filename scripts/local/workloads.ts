@@ -7,9 +7,9 @@ import {
 import { findWorkloadHost } from "../../node/src/services/deployments/member/findWorkloadHost.ts";
 import { removeGuards } from "../../node/src/services/deployments/member/guard.ts";
 import { reasonOf } from "../lib/failure.ts";
+import { nodeName, nodeUrl } from "../target/addresses.ts";
 import type { Layout } from "../target/layout.ts";
 import { readRecord } from "../target/record.ts";
-import { nodeName, nodeUrl } from "./node.ts";
 
 /**
  * Ends the containers of this cluster's nodes. The nodes have to be stopped, or they would start them again.

@@ -1,10 +1,10 @@
 /** The clusters that `docker compose up` runs from this folder, as Docker describes them. */
 
-import { contractOf } from "../lab/containers/chain.ts";
 import { patientEndpoint } from "../lib/patientEndpoint.ts";
-import { projectRoot } from "../local/programs.ts";
+import { projectRoot } from "../lib/projectRoot.ts";
 import type { ComposeCluster } from "./cluster.ts";
 import { castEndpoint } from "./docker/cast.ts";
+import { contractOf } from "./docker/contract.ts";
 import { DockerError, docker } from "./docker/docker.ts";
 import { partsOf, paths, projectsIn } from "./docker/parts.ts";
 

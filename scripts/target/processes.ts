@@ -1,10 +1,10 @@
 /** The cluster that `npm start` runs, as its data directory describes it. */
 import { ChangeError } from "../lib/failure.ts";
 import { patientEndpoint } from "../lib/patientEndpoint.ts";
-import { recordOfRunning } from "../local/control/client.ts";
-import { nodeUrl, rpcUrlOf } from "../local/node.ts";
+import { nodeUrl, rpcUrlOf } from "./addresses.ts";
 import type { ProcessCluster } from "./cluster.ts";
 import { layoutOf } from "./layout.ts";
+import { recordOfRunning } from "./runningCluster.ts";
 
 /** @throws ChangeError that says how to start a cluster, if none runs there */
 export function openProcessCluster(dataDir: string): ProcessCluster {

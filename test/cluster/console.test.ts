@@ -10,7 +10,7 @@ import { main as governance } from "../../scripts/commands/governance/main.ts";
 import { developer } from "../../scripts/contracts/deploymentBook.ts";
 import { developmentGovernanceCreation } from "../../scripts/contracts/governance.ts";
 import { computeJobAddresses } from "../../scripts/contracts/jobBook.ts";
-import type { Cluster } from "../../scripts/local/handle.ts";
+import type { Cluster } from "../../scripts/local/clusterType.ts";
 import { startCluster } from "../../scripts/local/launch.ts";
 import { type OpenLevers, openLevers } from "../../scripts/local/network/levers.ts";
 import { layoutOf } from "../../scripts/target/layout.ts";

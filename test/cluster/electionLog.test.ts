@@ -1,9 +1,8 @@
 /** What the members of a real cluster report about elections, and the names that they use. */
 import { readFile } from "node:fs/promises";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import type { LiveReport } from "../../node/src/runtime/report/live.ts";
-import type { NodeStatus } from "../../node/src/runtime/service.ts";
-import type { Cluster } from "../../scripts/local/handle.ts";
+import type { LiveReport, NodeStatus } from "../../node/src/runtime/service.ts";
+import type { Cluster } from "../../scripts/local/clusterType.ts";
 import { startCluster } from "../../scripts/local/launch.ts";
 import { findBasePort } from "../../scripts/target/ports.ts";
 import { rpc } from "../support/anvil.ts";

@@ -5,7 +5,7 @@
 
 import { keccak256 } from "viem";
 import { afterAll, expect, test } from "vitest";
-import { rpcUrlOf } from "../../scripts/local/node.ts";
+import { rpcUrlOf } from "../../scripts/target/addresses.ts";
 import { findBasePort } from "../../scripts/target/ports.ts";
 import { rpc } from "../support/anvil.ts";
 import { getJson, increment } from "../support/clients.ts";

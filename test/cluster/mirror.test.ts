@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, beforeEach, expect, test } from "vitest";
 import { addressOf, signCall } from "../../node/src/services/signed.ts";
-import type { Cluster } from "../../scripts/local/handle.ts";
+import type { Cluster } from "../../scripts/local/clusterType.ts";
 import { startCluster } from "../../scripts/local/launch.ts";
 import { findBasePort } from "../../scripts/target/ports.ts";
 import { getJson } from "../support/clients.ts";

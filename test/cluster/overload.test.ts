@@ -3,7 +3,7 @@
 import { expect, test } from "vitest";
 import { closedLoop, openLoop, probe } from "../../scripts/lab/bench/load/workers.ts";
 import { usageOf } from "../../scripts/lib/usage.ts";
-import type { ClusterNode } from "../../scripts/local/handle.ts";
+import type { ClusterNode } from "../../scripts/local/clusterType.ts";
 import { type Counter, getJson, type Status } from "../support/clients.ts";
 import { useCluster } from "../support/cluster.ts";
 

@@ -5,7 +5,7 @@
 
 import { readFile } from "node:fs/promises";
 import { afterAll, afterEach, beforeEach, expect, test } from "vitest";
-import { rpcUrlOf } from "../../scripts/local/node.ts";
+import { rpcUrlOf } from "../../scripts/target/addresses.ts";
 import { findBasePort } from "../../scripts/target/ports.ts";
 import { type Counter, getJson, increment, type Status, startLoad } from "../support/clients.ts";
 import { useCluster } from "../support/cluster.ts";

@@ -2,43 +2,10 @@
 
 import { type Random, randomOf } from "../../scripts/lib/random.ts";
 import { drawMadeUps } from "./faults/madeUp.ts";
-import { drawFaults, type Fault } from "./faults/plan.ts";
+import { drawFaults } from "./faults/plan.ts";
 import { drawRefusals } from "./process/attestation.ts";
+import type { Scenario } from "./scenarioType.ts";
 import type { NetworkSettings } from "./world/network.ts";
-
-export type Scenario = {
-  readonly seed: number;
-  /** Number of members at genesis. */
-  readonly memberCount: number;
-  /** Number of places for members. Those beyond `memberCount` are for members that join later. */
-  readonly siteCount: number;
-  readonly coldStart: "all" | "majority";
-  readonly heartbeatMs: number;
-  /** How long faults occur. Then everything is mended, and the cluster must recover. */
-  readonly faultsMs: number;
-  readonly network: NetworkSettings;
-  /** Mean time of one write to disk. */
-  readonly writeMs: number;
-  readonly blockMs: number;
-  readonly clientCount: number;
-  /** How many of these clients do transactions. If any do, there are also leases and watches. */
-  readonly storeClientCount: number;
-  readonly thinkMs: number;
-  readonly snapshotEvery: number;
-  readonly retainedEntries: number;
-  readonly batchBytesMax: number;
-  readonly chunkBytesMax: number;
-  readonly batchesInFlightMax: number;
-  readonly checkpointEvery: number;
-  readonly checkpointMs: number;
-  readonly anchorEveryMs: number | null;
-  readonly removeAfterMs: number | null;
-  /** Number of blocks that a term must have before members may change in it. */
-  readonly confirmations: number;
-  readonly faults: readonly Fault[];
-  /** After recovery, fewer members than a quorum stay away for a while: see minority.ts. */
-  readonly minorityStaysAway: boolean;
-};
 
 /** Like Ethereum's: members lose patience with a leader many times before enough blocks confirm it. */
 export const slowBlockMs = 12_000;

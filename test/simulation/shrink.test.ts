@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
-import { drawScenario, type Scenario } from "./scenario.ts";
+import { drawScenario } from "./scenario.ts";
+import type { Scenario } from "./scenarioType.ts";
 import { reportFailure } from "./telling/report.ts";
 import { shrink } from "./telling/shrink.ts";
 

@@ -25,7 +25,8 @@ import {
   isNeeded,
   isWell,
 } from "./oracle/wellness.ts";
-import { clientsOutrunLinks, type Scenario, slowBlockMs } from "./scenario.ts";
+import { clientsOutrunLinks, slowBlockMs } from "./scenario.ts";
+import type { Scenario } from "./scenarioType.ts";
 import { blankDisk } from "./world/disk.ts";
 import { endProcess, startProcess } from "./world/machines.ts";
 import { makeRoomFor, reviewHosts } from "./world/operators.ts";

@@ -6,7 +6,7 @@ import { letterAt, memberAt } from "./names.ts";
 import { Violation } from "./oracle/violation.ts";
 import { describeState, isWell } from "./oracle/wellness.ts";
 import type { Process } from "./process/process.ts";
-import type { Scenario } from "./scenario.ts";
+import type { Scenario } from "./scenarioType.ts";
 import type { Transaction } from "./world/chain.ts";
 import { copyOf, type Disk } from "./world/disk.ts";
 import { endProcess, startProcess } from "./world/machines.ts";

@@ -4,52 +4,18 @@
  * All problems are reported together. Each names its variable, what was wrong and what was expected. Values of URLs are
  * never repeated, as they may contain credentials. An empty variable counts as not set.
  */
-import { z } from "zod";
-import { type TcbStatus, tcbStatuses } from "../runtime/attestation.ts";
+
+import type { z } from "zod";
+import type { TcbStatus } from "../runtime/attestation.ts";
 import { disagreements } from "./disagreements.ts";
 import { otherNames, variablesIn, withOwnNames } from "./otherNames.ts";
-import {
-  placeholderProblems,
-  readDomain,
-  withGatewayDomain,
-  withPlaceholders,
-} from "./placeholders.ts";
-import { keysNeeded, readRpcKeys, rpcUrls, withKeys } from "./rpcUrls.ts";
-import {
-  frontPortsMax,
-  readLoopbackNetwork,
-  readPortRange,
-  readSharedPorts,
-  type SharedPort,
-  sharedPortsMax,
-} from "./sharedPorts.ts";
-import { mebibyte } from "./sizes.ts";
+import { placeholderProblems, withGatewayDomain } from "./placeholders.ts";
+import { keysNeeded, withKeys } from "./rpcUrls.ts";
+import { type LogLevel, schema } from "./schema.ts";
+import type { SharedPort } from "./sharedPorts.ts";
 import { unknownVariables } from "./unknownVariables.ts";
-import {
-  oneOf,
-  readAddress,
-  readAgent,
-  readAuthority,
-  readCertificate,
-  readDatabase,
-  readHost,
-  readHostAndPort,
-  readNetworks,
-  readOrigin,
-  readOrigins,
-  readOriginWithLogin,
-  readTokenId,
-  readUrl,
-  secret,
-  size,
-  text,
-  url,
-  wholeNumber,
-  withPassword,
-} from "./values.ts";
-
-const logLevels = ["debug", "info", "warn", "error", "silent"] as const;
-export type LogLevel = (typeof logLevels)[number];
+import type { Environment } from "./values.ts";
+import { withPassword } from "./values.ts";
 
 export type Config = {
   readonly rpcUrls: readonly string[];
@@ -183,116 +149,9 @@ export type ConfigRead =
 
 export type FilePaths = Pick<Config, "attestationRoot" | "osMeasurements" | "walletSecret" | "tls">;
 
-const thirtyDaysMs = 2_592_000_000;
-/** The default in gwei, billionths of the chain's coin: a tenth of one coin. */
-export const transactionGweiMax = 100_000_000;
-
-const schema = z.object({
-  RPC_URLS: rpcUrls,
-  RPC_KEYS: secret("keys of letters, digits, _ and -, separated by commas", readRpcKeys).optional(),
-  RPC_QUORUM: wholeNumber(1, 100).optional(),
-  RPC_PLAINTEXT: oneOf(["refused", "allowed"]).default("refused"),
-  CONTRACT_ADDRESS: text("an address, 0x and 40 hex digits", readAddress),
-  DSTACK_SIMULATOR_ENDPOINT: url("a socket's path or an http URL", readAgent).optional(),
-  WALLET_SECRET: text("a file's path", (value) => value).optional(),
-  ENDPOINT: url(
-    "an http URL of a host name (letters, digits, dots, hyphens) or an IPv4 address, without a path",
-    withPlaceholders(readOrigin),
-  ),
-  PEER_ENDPOINT: text("host:port, such as 10.0.0.1:9090", withPlaceholders(readHostAndPort)),
-  GATEWAY_DOMAIN: text(
-    "a domain name in lower case, of at most 128 letters",
-    readDomain,
-  ).optional(),
-  TLS: oneOf(["off", "attested"]).optional(),
-  TLS_CERT: text("a file's path", (value) => value).optional(),
-  TLS_KEY: text("a file's path", (value) => value).optional(),
-  CLIENT_CA: text("an authority's certificate: PEM, or its base64 alone", readAuthority).optional(),
-  HTTP_HOST: text("a host name or an address to listen on", readHost).default("0.0.0.0"),
-  HTTP_PORT: wholeNumber(1, 65_535).default(8_080),
-  PEER_HOST: text("a host name or an address to listen on", readHost).default("0.0.0.0"),
-  PEER_PORT: wholeNumber(1, 65_535).default(9_090),
-  SHARED_PORTS: text(
-    `at most ${sharedPortsMax} of NAME:PORT, NAME:PORT=TARGET or NAME:PORT=TARGET+slot, separated by commas, each PORT once, each NAME in lower case and ending in a letter`,
-    readSharedPorts,
-  ).default([]),
-  SHARED_PORTS_NETWORK: text(
-    "the first three numbers of loopback addresses, from 127.0.1 to 127.255.254",
-    readLoopbackNetwork,
-  ).default("127.77.0"),
-  SHARED_PORTS_FILE: text("a file's path", (value) => value).optional(),
-  FRONT_PORTS: text(
-    `a range of at most ${frontPortsMax} ports, such as 9000-9009`,
-    readPortRange,
-  ).optional(),
-  DATA_DIR: text("a directory's path", (value) => value).default("data"),
-  ATTESTATION_ROOT: text("a file's path", (value) => value).optional(),
-  PCCS_URL: url("an http URL", readUrl).default("https://pccs.phala.network"),
-  PCCS_CERTIFICATE: text("a certificate: PEM, or its base64 alone", readCertificate).optional(),
-  TCB_POLICY: text(`some of ${tcbStatuses.join(", ")}, separated by commas`, readTcbPolicy).default(
-    ["UpToDate", "SWHardeningNeeded"],
-  ),
-  OS_MEASUREMENTS: text("a file's path", (value) => value).optional(),
-  REATTEST_EVERY_MS: wholeNumber(1_000, 86_400_000).default(300_000),
-  COLLATERAL_GRACE_MS: wholeNumber(0, thirtyDaysMs).default(259_200_000),
-  TOKEN_ID: text("a token's id, a whole number", readTokenId).optional(),
-  HEARTBEAT_MS: wholeNumber(10, 60_000).default(100),
-  SUSPECT_AFTER_MS: wholeNumber(30, 600_000).default(1_000),
-  VOTE_FALLBACK_MS: wholeNumber(100, 600_000).default(2_000),
-  CALL_MS_MAX: wholeNumber(100, 600_000).default(5_000),
-  CONFIRMATIONS: wholeNumber(1, 1_000).default(1),
-  TRANSACTION_GWEI_MAX: wholeNumber(1_000, 1_000_000_000_000).default(transactionGweiMax),
-  CHECKPOINT_EVERY: wholeNumber(1, 1_000_000).default(1_000),
-  CHECKPOINT_MS: wholeNumber(100, 3_600_000).default(5_000),
-  ANCHOR_EVERY_MS: wholeNumber(1_000, thirtyDaysMs).optional(),
-  REMOVE_AFTER_MS: wholeNumber(10_000, thirtyDaysMs).optional(),
-  CORS_ORIGINS: text(
-    "origins such as https://app.example, separated by commas",
-    readOrigins,
-  ).default([]),
-  RATE_LIMIT: wholeNumber(1, 1_000_000).optional(),
-  TRUSTED_PROXIES: text(
-    "addresses or networks such as 10.0.0.0/8, separated by commas",
-    readNetworks,
-  ).default([]),
-  SNAKE_CASE: oneOf(["off", "on"]).default("off"),
-  SERVICES: text("files, separated by commas", (value) => value.split(",")).default([]),
-  SERVICES_OFF: text("names, separated by commas", (value) =>
-    value.split(",").map((name) => name.trim()),
-  ).default([]),
-  DATABASE_URL: url("postgres://user:password@host/database", readDatabase).optional(),
-  DATABASE_PASSWORD: secret("a password", (value) => value).optional(),
-  IPFS_API_URL: url("an http URL without a path", readOriginWithLogin).optional(),
-  DOCKER_SOCKET: text("a path, such as /var/run/docker.sock", (value) => value).optional(),
-  CAPACITY: oneOf(["open", "sealed"]).default("open"),
-  CAPACITY_MEMORY_MB: wholeNumber(6, 16_777_216).optional(),
-  REPUTATION_BOOK: text("an address, 0x and 40 hex digits", readAddress).optional(),
-  REPUTATION_RPC_URLS: rpcUrls.optional(),
-  ROOT_PASSWORD: secret(
-    "what `dstack-cluster password` prints, or none",
-    readRootPassword,
-  ).optional(),
-  SNAPSHOT_EVERY: wholeNumber(100, 10_000_000).default(20_000),
-  STORE_MEMORY_QUOTA: size(mebibyte).optional(),
-  STORE_DISK_QUOTA: size(mebibyte).optional(),
-  COLD_START: oneOf(["all", "majority"]).default("all"),
-  ACCEPT_DATA_LOSS: text(
-    "the ids that /health names, 16 hex digits each, separated by commas",
-    readDamageIds,
-  ).default([]),
-  MAX_CHAIN_LAG_MS: wholeNumber(1_000, 86_400_000).optional(),
-  CHAIN_POLL_MS: wholeNumber(50, 3_600_000).default(60_000),
-  QUOTE_AGE_MS_MAX: wholeNumber(10_000, 86_400_000).default(600_000),
-  DURABILITY: oneOf(["fsync", "none"]).default("fsync"),
-  LOG_LEVEL: text(logLevels.join(" or "), readLogLevel).default("info"),
-  LOG_DIR: text("a directory's path", (value) => value).optional(),
-});
-
 /** Every variable that a node reads. */
 export const variableNames: readonly string[] = Object.keys(schema.shape);
 
-export type Schema = typeof schema;
-export type Environment = Readonly<Record<string, string | undefined>>;
 type Variables = z.output<typeof schema>;
 
 /**
@@ -421,32 +280,6 @@ function clientTls({
   return { kind: TLS ?? "off" };
 }
 
-function readTcbPolicy(value: string): TcbStatus[] | undefined {
-  const found = value.split(",").map((one) => tcbStatuses.find((known) => known === one.trim()));
-  const statuses = found.filter((status) => status !== undefined);
-  return statuses.length === found.length ? statuses : undefined;
-}
-
-function readDamageIds(value: string): string[] | undefined {
-  const ids = value.split(",").map((id) => id.trim());
-  return ids.every((id) => /^[0-9a-f]{16}$/.test(id)) ? ids : undefined;
-}
-
-/** Also as Python spells them. */
-function readLogLevel(value: string): LogLevel | undefined {
-  const level = value
-    .toLowerCase()
-    .replace(/^warning$/, "warn")
-    .replace(/^critical$/, "error");
-  return logLevels.find((known) => known === level);
-}
-
 function majority(count: number): number {
   return Math.floor(count / 2) + 1;
-}
-
-/** "none" means that no password fits. */
-function readRootPassword(value: string): string | undefined {
-  if (value === "none") return "";
-  return /^scrypt:[0-9a-f]{32}:[0-9a-f]{64}$/.test(value) ? value : undefined;
 }

@@ -1,6 +1,8 @@
 /** Finds variables that are valid on their own, but not together. */
-import type { Environment, Schema } from "./config.ts";
+
 import { isPlainAbroad, keysNeeded } from "./rpcUrls.ts";
+import type { Schema } from "./schema.ts";
+import type { Environment } from "./values.ts";
 
 /** Checks only those that could be read. */
 export function disagreements(schema: Schema, set: Environment): string[] {

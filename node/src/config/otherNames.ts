@@ -2,7 +2,7 @@
  * Variables and options that users of other systems know. Each stands for one of ours, or gets a warning that names
  * ours. On dstack none reaches a node: its compose file passes on only our own names.
  */
-import type { Environment } from "./config.ts";
+import type { Environment } from "./values.ts";
 
 const aliases: Readonly<Record<string, string>> = {
   BLOCKCHAIN_PROVIDER: "RPC_URLS",

@@ -170,3 +170,5 @@ export function readTokenId(value: string): bigint | undefined {
   const id = BigInt(value);
   return id < 1n << 256n ? id : undefined;
 }
+
+export type Environment = Readonly<Record<string, string | undefined>>;

@@ -1,6 +1,7 @@
 /** A service's declarations, for the code that runs, serves or describes it. Authors find theirs in `service.ts`. */
 import type { z } from "zod";
-import type { CallOptions, EffectContext, ServiceOptions } from "./service.ts";
+import type { EffectContext } from "./atMember.ts";
+import type { CallOptions, ServiceOptions } from "./declarations.ts";
 import type { Fields } from "./tables.ts";
 
 /** The argument of an author's function. Its type follows from the schemas beside the function. */

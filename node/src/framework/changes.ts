@@ -1,34 +1,14 @@
 /** Feeds copies of a service's tables elsewhere: first all rows, page by page, then the changes since, by revision. */
+
 import type { Bytes } from "../store/bytes.ts";
 import { startingWith } from "../store/bytes.ts";
-import { changesAfter, type Version, visitKeys } from "../store/keyspace.ts";
+import { changesAfter, visitKeys } from "../store/keyspace.ts";
 import type { Moment, Store } from "../store/store.ts";
 import { valueBytesOf } from "../store/storedValues.ts";
+import type { Version } from "../store/version.ts";
 import type { AnyService } from "./anyService.ts";
-import { type Fields, idIn, placeOf, readRow, type Table } from "./tables.ts";
-
-/** How far a copy has come. It is stored with the copy. */
-export type Reached = {
-  /** The copy has every change up to this revision. */
-  readonly revision: number;
-  /** The next key to read, while there are rows that the copy has never had. */
-  readonly key?: Bytes;
-};
-
-/** `row` is null if it was deleted. */
-export type Change<Of extends Fields> = {
-  [Name in keyof Of & string]: Of[Name] extends Table<infer Row>
-    ? { readonly table: Name; readonly id: string; readonly row: Row | null }
-    : never;
-}[keyof Of & string];
-
-/** The latest version of each changed row, at most once. */
-export type Changed<Of extends Fields> = {
-  readonly changes: readonly Change<Of>[];
-  readonly reached: Reached;
-  /** Whether nothing more was there. If not, ask again at once, even if `changes` is empty: others write as well. */
-  readonly isNewest: boolean;
-};
+import type { Change, Changed, Reached } from "./changeTypes.ts";
+import { type Fields, idIn, placeOf, readRow } from "./tables.ts";
 
 export type StoreAt = { readonly store: Store; readonly at: Moment };
 

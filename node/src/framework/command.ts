@@ -7,7 +7,8 @@
  * as well. So it waits until the state it was judged on is committed, and is kept under the idempotency key.
  */
 import { EtcdError } from "../stateMachine/etcd/errors.ts";
-import type { Handler, Handlers } from "../stateMachine/handlers.ts";
+import type { Handlers } from "../stateMachine/handlers.ts";
+import type { Handler } from "../stateMachine/handlerTypes.ts";
 import { entryBytesMax } from "../stateMachine/limits.ts";
 import type { Request } from "../stateMachine/request.ts";
 import type { Transaction } from "../stateMachine/transaction.ts";
@@ -16,13 +17,13 @@ import { fromUtf8, toUtf8 } from "../store/utf8.ts";
 import { type Alias, commandsOf, type FindCommand, readInAnyCase } from "./alias.ts";
 import type { AnyService, Call } from "./anyService.ts";
 import { contextOf } from "./context.ts";
+import type { Cluster } from "./declarations.ts";
 import { type Draft, draftOn } from "./draft.ts";
 import { type Duty, dutyAt } from "./duties.ts";
 import { isRefusal, problemOf, refuse, refusing } from "./refusal.ts";
 import { requireCall } from "./rights.ts";
 import { filled } from "./route.ts";
 import { forgetSent, type OnChain, type Recorded, record } from "./sent.ts";
-import type { Cluster } from "./service.ts";
 import { keyOf, placeOf } from "./tables.ts";
 
 export type RequestParts = {

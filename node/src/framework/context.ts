@@ -2,9 +2,10 @@
 import type { Place } from "../stateMachine/transaction.ts";
 import { type Bytes, bytesOf, only } from "../store/bytes.ts";
 import type { AnyService } from "./anyService.ts";
+import type { Cluster } from "./declarations.ts";
 import type { Draft } from "./draft.ts";
 import { type Duty, dutyAt, newDuty } from "./duties.ts";
-import type { Cluster, Effect, Timer } from "./service.ts";
+import type { Effect, Timer } from "./service.ts";
 import { placeOf, rowsOf, singleOf, type WritableCells } from "./tables.ts";
 
 type Host = {

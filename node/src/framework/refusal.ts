@@ -1,5 +1,4 @@
 import { quoted } from "../errors.ts";
-import type { AnyService, Call } from "./anyService.ts";
 
 /** Thrown by `refuse`: it becomes the answer to the call. */
 export class Refusal extends Error {
@@ -40,8 +39,8 @@ export function refuse(
  * says what was looked for and which route lists the existing ones. So `lot.unknown` is enough for `GET /lots/:id`.
  */
 export function refusing(
-  { calls }: Pick<AnyService, "calls">,
-  { path }: Pick<Call, "path">,
+  { calls }: { readonly calls: readonly { readonly route: string }[] },
+  { path }: { readonly path: string },
   params: Readonly<Record<string, string>>,
 ): typeof refuse {
   return (status, code, more) => {

@@ -1,6 +1,6 @@
 /** Reads a watched table and its changes. The store's revisions make them the same at every member. */
 import type { Bytes } from "../store/bytes.ts";
-import type { Version } from "../store/keyspace.ts";
+import type { Version } from "../store/version.ts";
 import type { AnyService, Call } from "./anyService.ts";
 import { versionsAfter } from "./changes.ts";
 import { answerQuery, type LocalStore, type QueryAnswer, type QueryAsked } from "./query.ts";

@@ -13,7 +13,7 @@ import { type CommandBudget, createCommandBudget } from "./calls/commandBudget.t
 import { answerKeepAlives, keepAliveService } from "./calls/keepAliveBatches.ts";
 import { clockService, confirmTime, encodeTime } from "./clock/clockMonitor.ts";
 import { statementOf } from "./contract/statements.ts";
-import type { Member, MemberOptions } from "./member.ts";
+import type { Member, MemberOptions } from "./memberTypes.ts";
 import type { ChainView, PeerAddress, PeerEvents, PeerRequest, PeerResponse } from "./ports.ts";
 import type { Runner } from "./runner.ts";
 import { answerFileRequest, filesService } from "./state/fileRequests.ts";

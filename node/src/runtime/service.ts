@@ -13,12 +13,13 @@ import type { Moment, Store } from "../store/store.ts";
 import type { SpaceName } from "../store/writes.ts";
 import type { BootProof, VerifyWorkload } from "./attestation.ts";
 import type { ClockStatus } from "./clock/clusterClock.ts";
-import type { AtMember } from "./hosting/atMember.ts";
+import type { MandateBegun } from "./contract/mandates.ts";
+import type { AtMember } from "./hosting/memberServices.ts";
 import type { PeerTraffic, Transaction } from "./ports.ts";
 import type { Signed } from "./proofs/proof.ts";
 import type { Receipt } from "./proofs/receipt.ts";
 import type { Outage, PartStatus } from "./report/dependencies.ts";
-import type { LiveReport } from "./report/live.ts";
+import type { ElectionEvent } from "./report/electionLog.ts";
 
 /**
  * "uncommitted" includes all entries that this node holds, even those that may never be committed. After a quorum has
@@ -144,6 +145,7 @@ export type LogRecord = {
   readonly result?: number;
   readonly hash: string;
 };
+
 export type LogPage = {
   /** Each one is described only when it is taken. */
   readonly entries: Iterable<LogRecord>;
@@ -303,4 +305,50 @@ export type Service = {
    */
   admit: VerifyWorkload;
   metrics(): Promise<string>;
+};
+
+/** The number of calls of one kind in progress on this node, and the maximum. */
+export type Room = { readonly underWay: number; readonly allowed: number };
+
+export type CallsUnderWay = { readonly writes: Room; readonly reads: Room };
+
+export type LiveReport = {
+  /** When the report was made: milliseconds since the Unix epoch, by this node's clock. */
+  readonly timeMs: number;
+  readonly status: NodeStatus;
+  readonly health: Health;
+  /** As this node sees them; null if not known yet. */
+  readonly members: readonly MemberStatus[] | null;
+  /** Its channels to the others; null if not known yet. */
+  readonly peers: readonly PeerLink[] | null;
+  /** The contract's own view, which may differ from what the nodes do; null if it has not been read yet. */
+  readonly contract: ContractSaid | null;
+  /** The latest known mandates, newest first. */
+  readonly mandates: readonly MandateBegun[];
+  /** This member's latest log lines about elections and members, oldest first. */
+  readonly electionEvents: readonly ElectionEvent[];
+  /** Commands committed per second, over about the last second; null for the first report. */
+  readonly writesPerSecond: number | null;
+  /** How much all hosts together could roll back; null if not known yet. */
+  readonly unanchored: Unanchored | null;
+  /** Delay of the event loop, 99th percentile of the last 15 to 30 s; null if not measured yet. */
+  readonly loopDelayMs: number | null;
+  /** Clients' calls; null if there is no limit and nobody counts them. */
+  readonly calls: CallsUnderWay | null;
+};
+
+/** The contract's view, with members given by their slots. */
+export type ContractSaid = {
+  readonly leader: number | null;
+  readonly departing: readonly number[];
+  readonly revoked: readonly number[];
+  /** The mandate is CONFIRMATIONS blocks deep. */
+  readonly confirmed: boolean;
+};
+
+/** Committed entries after the newest anchor, or all of them if there is none. */
+export type Unanchored = {
+  readonly entries: number;
+  /** The age of the first of them; null if it is older than the log. */
+  readonly ageMs: number | null;
 };

@@ -1,19 +1,14 @@
 import type { ClusterChain } from "../chain/chain.ts";
 import type { AdmittedWorkload, VerifyWorkload } from "../runtime/attestation.ts";
 import { CallError } from "../runtime/calls/calls.ts";
-import type { Member } from "../runtime/member.ts";
+import type { Member } from "../runtime/memberTypes.ts";
 import { ownCheckpoints } from "../runtime/proofs/receipts.ts";
 import type { Attestation } from "../runtime/service.ts";
-import { type AttestationParts, openAttestation } from "../tee/attestation.ts";
+import { openAttestation } from "../tee/attestation.ts";
 import type { Enclave } from "../tee/own/enclave.ts";
 import { createPresenter } from "../tee/own/present.ts";
 import { QuoteError } from "../tee/quote/quote.ts";
-import type { NodeParts } from "./nodeParts.ts";
-
-export type NodeAttestation = AttestationParts & {
-  /** This boot's proof, for clients. */
-  readonly present: (nonce: string | null) => Promise<Attestation>;
-};
+import type { NodeAttestation, NodeParts } from "./nodeParts.ts";
 
 const withoutPccs =
   "revocations are not seen, and no quote is accepted once the kept collateral and COLLATERAL_GRACE_MS have run out";

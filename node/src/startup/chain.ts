@@ -9,7 +9,7 @@ import { enrol } from "../runtime/contract/enrol.ts";
 import { keepMandates } from "../runtime/contract/mandates.ts";
 import { createNameLookup } from "../runtime/contract/nameLookup.ts";
 import { keepAttesting } from "../runtime/contract/reattest.ts";
-import type { Member } from "../runtime/member.ts";
+import type { Member } from "../runtime/memberTypes.ts";
 import type { ChainView } from "../runtime/ports.ts";
 import { reportClusterChanges } from "../runtime/report/clusterChanges.ts";
 import { sha256Chain } from "../storage/digest.ts";

@@ -4,7 +4,7 @@ import {
   checkEveryMs,
   createClockMonitor,
 } from "../runtime/clock/clockMonitor.ts";
-import type { Member } from "../runtime/member.ts";
+import type { Member } from "../runtime/memberTypes.ts";
 import type { NodeParts } from "./nodeParts.ts";
 
 /** Compares this machine's clock with the chain's and the other members' until the node stops. */

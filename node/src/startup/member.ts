@@ -9,8 +9,10 @@ import { createVoteRecoverer, createVoteSigner } from "../chain/signed/votes.ts"
 import { addressWith } from "../config/placeholders.ts";
 import { protocolSettings } from "../config/protocol.ts";
 import type { Setup } from "../consensus/state/replica.ts";
-import { hereAt, type MemberServices } from "../runtime/hosting/atMember.ts";
-import { type Member, startMember } from "../runtime/member.ts";
+import { hereAt } from "../runtime/hosting/atMember.ts";
+import type { MemberServices } from "../runtime/hosting/memberServices.ts";
+import { startMember } from "../runtime/member.ts";
+import type { Member } from "../runtime/memberTypes.ts";
 import { hereOf } from "../runtime/nodeState.ts";
 import { written } from "../runtime/proofs/proof.ts";
 import { aliases, formerIncrementAt } from "../services/load.ts";

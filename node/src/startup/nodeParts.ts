@@ -8,10 +8,11 @@ import type { AnyService } from "../framework/anyService.ts";
 import type { NodeState } from "../runtime/nodeState.ts";
 import type { Journal, Log } from "../runtime/ports.ts";
 import type { ElectionLog } from "../runtime/report/electionLog.ts";
+import type { Attestation } from "../runtime/service.ts";
+import type { AttestationParts } from "../tee/attestation.ts";
 import type { Metrics } from "../telemetry/metrics.ts";
 import type { BootIdentity } from "../transport/identity.ts";
 import type { CallContract } from "../walletSignature.ts";
-import type { NodeAttestation } from "./attestation.ts";
 
 export type NodeOptions = {
   readonly config: Config;
@@ -41,4 +42,9 @@ export type NodeParts = NodeOptions & {
   callContract: CallContract | null;
   /** null until there are peers. */
   watch: Watch | null;
+};
+
+export type NodeAttestation = AttestationParts & {
+  /** This boot's proof, for clients. */
+  readonly present: (nonce: string | null) => Promise<Attestation>;
 };

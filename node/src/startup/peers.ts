@@ -2,14 +2,13 @@ import type { ClusterChain } from "../chain/chain.ts";
 import { hasStreams } from "../config/sharedPorts.ts";
 import { reachableLeader } from "../runtime/calls/leading.ts";
 import { createEndpointMonitor, probeEveryMs } from "../runtime/endpointMonitor.ts";
-import type { Member } from "../runtime/member.ts";
+import type { Member } from "../runtime/memberTypes.ts";
 import type { Peers } from "../runtime/ports.ts";
 import { sha256Chain } from "../storage/digest.ts";
 import type { Enclave } from "../tee/own/enclave.ts";
 import { openPeers } from "../transport/peers.ts";
 import { createEndpointProbe } from "../transport/probeEndpoint.ts";
-import type { NodeAttestation } from "./attestation.ts";
-import type { NodeParts } from "./nodeParts.ts";
+import type { NodeAttestation, NodeParts } from "./nodeParts.ts";
 
 /** Opens the channel to the other members. @throws Error when its address cannot be listened on */
 export async function meetPeers(

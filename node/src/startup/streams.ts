@@ -3,7 +3,7 @@ import type { BootKey, MemberId } from "../consensus/state/ids.ts";
 import { validBoot } from "../consensus/state/membership.ts";
 import type { Replica } from "../consensus/state/replica.ts";
 import { memberOf } from "../consensus/state/roster.ts";
-import type { Member } from "../runtime/member.ts";
+import type { Member } from "../runtime/memberTypes.ts";
 import type { StreamAccess } from "../transport/peers.ts";
 import { createEntrances } from "../transport/streams/entrances.ts";
 import { sharePorts } from "../transport/streams/sharedPorts.ts";

@@ -10,9 +10,7 @@ import { ClusterError } from "../errors.ts";
 import { bytesOf } from "../store/bytes.ts";
 import type { Moment, Store } from "../store/store.ts";
 import { lookupIn } from "./etcd/rights.ts";
-import type { Outcome } from "./handlers.ts";
 import { encodeRequest } from "./request.ts";
-import type { Transaction } from "./transaction.ts";
 
 /** The newest version that this program supports. */
 export const newestVersion = 3;
@@ -38,13 +36,6 @@ export function clusterVersionIn(store: Store, at?: Pick<Moment, "system">): num
 export function raiseRequest(version: number): Uint8Array {
   const by = { caller: null, idempotencyKey: null };
   return encodeRequest({ ...by, service: "cluster-version", command: String(version) });
-}
-
-/** @param command the version to raise it to, in digits */
-export function raiseVersion(transaction: Transaction, command: string): Outcome {
-  const version = clusterVersionIn(transaction.store);
-  if (Number(command) > version) transaction.put("system", versionKey, bytesOf(command));
-  return { kind: "applied", result: "" };
 }
 
 export class VersionError extends ClusterError<{

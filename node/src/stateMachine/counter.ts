@@ -1,6 +1,6 @@
 /** A number that only grows. Its key is like any other, and the value is the number in digits. */
 import { type Bytes, bytesOf, only } from "../store/bytes.ts";
-import type { Outcome } from "./handlers.ts";
+import type { Outcome } from "./handlerTypes.ts";
 import type { Transaction } from "./transaction.ts";
 
 export const counterKey = bytesOf("dstack-cluster/counter");

@@ -8,18 +8,12 @@
 import { term } from "../consensus/state/ids.ts";
 import { bytesOf, noBytes } from "../store/bytes.ts";
 import { bytesIn, isReadWhole, reader, readNumber, readText } from "../store/codec.ts";
-import {
-  firstRevision,
-  lay,
-  unlay,
-  type Version,
-  versionAt,
-  visitKeys,
-} from "../store/keyspace.ts";
+import { firstRevision, lay, unlay, versionAt, visitKeys } from "../store/keyspace.ts";
 import { countWithin } from "../store/sortedRuns.ts";
 import type { Sha256 } from "../store/stateTree.ts";
 import { finish } from "../store/steps.ts";
 import { emptyStore, type Store } from "../store/store.ts";
+import type { Version } from "../store/version.ts";
 import { type SpaceName, saltBytes } from "../store/writes.ts";
 import { carryOut } from "./carryOut.ts";
 import { counterKey } from "./counter.ts";

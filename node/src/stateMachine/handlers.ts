@@ -1,28 +1,11 @@
 /** Finds the handler for a command: in etcd's API, or in the services that the node was started with. */
 import type { Steps } from "../store/steps.ts";
-import { raiseVersion } from "./clusterVersion.ts";
 import { increment } from "./counter.ts";
 import { authHandlers } from "./etcd/authHandlers.ts";
 import { storeHandlers } from "./etcd/storeHandlers.ts";
+import type { Handler, Outcome } from "./handlerTypes.ts";
+import { raiseVersion } from "./raiseVersion.ts";
 import type { Transaction } from "./transaction.ts";
-
-/** The outcome of a handler. Anything written before a refusal is undone. */
-export type Outcome =
-  /** In the service's own encoding, with one character per byte. */
-  | { readonly kind: "applied"; readonly result: string }
-  | { readonly kind: "refused"; readonly reason: string };
-
-/**
- * @param isRepeated this command already has an answer, which its caller gets unless the handler throws a denial. All
- * writes are undone, so the handler only needs to check whether the caller may make the request.
- * @returns steps where the work grows with the store. No other command runs between them, but the place in the log
- * may move.
- */
-export type Handler = (
-  transaction: Transaction,
-  command: string,
-  isRepeated: boolean,
-) => Outcome | Steps<Outcome>;
 
 /** Handlers by the service name in requests. */
 export type Handlers = Readonly<Record<string, Handler>>;

@@ -4,11 +4,12 @@
  */
 import type { Term } from "../consensus/state/ids.ts";
 import { type Bytes, type Interval, intersectionOf, isWithin, noBytes } from "../store/bytes.ts";
-import { type Version, versionAt, visitInSteps, visitKeys } from "../store/keyspace.ts";
+import { versionAt, visitInSteps, visitKeys } from "../store/keyspace.ts";
 import { countWithin } from "../store/sortedRuns.ts";
 import type { Sha256 } from "../store/stateTree.ts";
 import type { Steps } from "../store/steps.ts";
 import { applyWrite, momentOf, partsOf, returnTo, type Store } from "../store/store.ts";
+import type { Version } from "../store/version.ts";
 import { roomOf, type SpaceName, valueHashOf, type Write } from "../store/writes.ts";
 import { EtcdError } from "./etcd/errors.ts";
 import {
@@ -87,6 +88,7 @@ export type LeaseTimes = {
   /** The current lease time (leaseCheckpoints.ts). The first call of a term starts it at `storedMs`. */
   leaseTimeMs(storedMs: number): number;
 };
+
 export const timeless: LeaseTimes = {
   enterTerm: () => undefined,
   renew: () => undefined,

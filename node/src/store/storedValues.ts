@@ -7,8 +7,8 @@
  */
 import { ClusterError } from "../errors.ts";
 import { type Bytes, bytesOf } from "./bytes.ts";
-import type { Version } from "./keyspace.ts";
 import type { Steps } from "./steps.ts";
+import type { Version } from "./version.ts";
 import { saltBytes } from "./writes.ts";
 
 export type ValueReader = {

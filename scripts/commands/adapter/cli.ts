@@ -3,11 +3,9 @@ import { type Command, InvalidArgumentError, Option } from "commander";
 import { cid, description } from "../../../node/src/services/jobs/schema.ts";
 import { wei, wholeNumber } from "../../lib/arguments.ts";
 import { newCommand } from "../../lib/command.ts";
+import type { Program } from "../../operations/adapter/program.ts";
 import type { Where } from "../../operations/jobs/open.ts";
 import { withCluster } from "../job/cli.ts";
-
-/** What the client's jobs run: those of earlier systems name no program. */
-export type Program = { readonly image?: string; readonly module?: string };
 
 export type AdapterOptions = Where &
   Program & {

@@ -1,6 +1,6 @@
 /** The options of `bench`. */
 import { type Command, InvalidArgumentError, Option } from "commander";
-import { type Workload, workloads } from "../../lab/bench/load/etcd/load.ts";
+import { type Workload, workloads } from "../../lab/bench/load/etcd/workloads.ts";
 import { type Part, parts } from "../../lab/bench/scale/plan.ts";
 import { newCommand, UsageError } from "../../lib/command.ts";
 

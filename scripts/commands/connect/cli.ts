@@ -3,23 +3,9 @@ import { type Command, InvalidArgumentError, Option } from "commander";
 import { folder, wholeNumber } from "../../lib/arguments.ts";
 import { newCommand } from "../../lib/command.ts";
 import type { IdentityFiles } from "../../operations/connect/identity.ts";
-import { type VerifyOptions, verifyOptionsOf, withVerifyOptions } from "../verify/cli.ts";
+import type { ConnectOptions } from "../../operations/connect/options.ts";
+import { verifyOptionsOf, withVerifyOptions } from "../verify/cli.ts";
 
-export type ConnectOptions = VerifyOptions & {
-  readonly port: number;
-  /** null: members get no certificate. */
-  readonly identity: IdentityFiles | null;
-  /** null: it leads to all members that pass. */
-  readonly own: OwnOptions | null;
-};
-export type OwnOptions = {
-  /** The port of the node on this machine. */
-  readonly nodePort: number;
-  /** undefined: dstack's own guest agent. */
-  readonly agent: string | undefined;
-  readonly secrets: readonly string[];
-  readonly secretsDir: string;
-};
 type Parsed = Partial<IdentityFiles> & {
   readonly port: number;
   readonly own?: number;

@@ -10,7 +10,7 @@ import { elapsed } from "../../lib/elapsed.ts";
 import { get } from "../../lib/get.ts";
 import { keyIn } from "../../lib/key.ts";
 import { say } from "../../lib/terminal.ts";
-import type { Cluster } from "../../local/handle.ts";
+import type { Cluster } from "../../local/clusterType.ts";
 import { startCluster } from "../../local/launch.ts";
 import { accountOf } from "../../operations/jobs/account.ts";
 import { finish } from "../../operations/jobs/finish.ts";

@@ -17,6 +17,7 @@ import { writeFiles } from "../../operations/deploy/files.ts";
 import { type App, awaitFinality, readKmsView, toApp } from "../../operations/deploy/finality.ts";
 import { requireAffordable, transactionCostMax, walletGas } from "../../operations/deploy/gas.ts";
 import { hasPhalaKms } from "../../operations/deploy/hosts.ts";
+import type { DeployOptions } from "../../operations/deploy/options.ts";
 import { planDeployment } from "../../operations/deploy/plan.ts";
 import { readChain } from "../../operations/deploy/readChain.ts";
 import { rehearse } from "../../operations/deploy/rehearse.ts";
@@ -32,7 +33,7 @@ import { filterSendable, sendSteps } from "../../operations/deploy/sendSteps.ts"
 import { chainSignsFor, openSigner, type SignerOptions } from "../../operations/deploy/signer.ts";
 import { shareOut } from "../../operations/deploy/votes.ts";
 import { type ClusterValues, secretsIn } from "../../operations/release/appCompose.ts";
-import { type DeployOptions, isOfImage, parseDeployOptions } from "./cli.ts";
+import { isOfImage, parseDeployOptions } from "./cli.ts";
 import { type ResolvedOptions, resolveOptions } from "./resolveOptions.ts";
 
 const callTimeoutMs = 30_000;

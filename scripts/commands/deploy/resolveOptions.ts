@@ -13,10 +13,10 @@ import {
 } from "../../operations/deploy/deployment.ts";
 import { type AppCompose, buildAppCompose } from "../../operations/deploy/files.ts";
 import { kmsReader } from "../../operations/deploy/kms.ts";
+import type { DeployOptions } from "../../operations/deploy/options.ts";
 import { registeredMembers } from "../../operations/deploy/running.ts";
 import { hasCode } from "../../operations/deploy/sendSteps.ts";
 import { findWallets } from "../../operations/deploy/wallets.ts";
-import type { DeployOptions } from "./cli.ts";
 
 export type ResolvedOptions = {
   readonly deployment: Deployment & { readonly contract: Address };

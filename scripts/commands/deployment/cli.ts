@@ -4,8 +4,9 @@ import { address, dataDirOption, httpUrl, tokenOption, wholeNumber } from "../..
 import { newCommand, UsageError } from "../../lib/command.ts";
 import type { Where } from "../../operations/deployments/open.ts";
 import { type Given, type Port, readPort, withSpec } from "../../operations/deployments/wanted.ts";
+import type { Standards } from "../../operations/verify/options.ts";
 import { withMemberOptions } from "../../target/options.ts";
-import { type GivenStandards, type Standards, standardsOf, withStandards } from "../verify/cli.ts";
+import { type GivenStandards, standardsOf, withStandards } from "../verify/cli.ts";
 
 type Named = { readonly name: string };
 type Awaited = Named & { readonly timeout: number };

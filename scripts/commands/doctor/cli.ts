@@ -3,17 +3,7 @@
 import type { Command } from "commander";
 import { dataDirOption, folder, wholeNumber } from "../../lib/arguments.ts";
 import { newCommand, UsageError } from "../../lib/command.ts";
-
-export type DoctorOptions = {
-  readonly dir: string;
-  readonly dataDir: string;
-  /** The option that says which cluster is meant; null: none does. */
-  readonly named: "dir" | "dataDir" | null;
-  /** Whether to wait until changes on the chain are final. */
-  readonly wait: boolean;
-  /** Seconds. */
-  readonly timeout: number;
-};
+import type { DoctorOptions } from "../../operations/doctor/target.ts";
 
 /** @throws UsageError; HelpWanted for `--help` */
 export function parseDoctorOptions(args: readonly string[]): DoctorOptions {

@@ -19,10 +19,15 @@ import { lookAtFinality } from "../../operations/doctor/finality.ts";
 import { lookAtLocal } from "../../operations/doctor/local.ts";
 import { lookAtAgent, lookAtEngine, lookAtPccs } from "../../operations/doctor/machine.ts";
 import { lookAtMembers } from "../../operations/doctor/members.ts";
-import { findTarget, type OnDstack, type Target } from "../../operations/doctor/target.ts";
+import {
+  type DoctorOptions,
+  findTarget,
+  type OnDstack,
+  type Target,
+} from "../../operations/doctor/target.ts";
 import { composeHashOf } from "../../operations/release/composeHash.ts";
 import type { Layout } from "../../target/layout.ts";
-import { type DoctorOptions, parseDoctorOptions } from "./cli.ts";
+import { parseDoctorOptions } from "./cli.ts";
 
 export async function main(args: readonly string[]): Promise<Result> {
   const options = parseDoctorOptions(args);

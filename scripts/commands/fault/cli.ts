@@ -1,7 +1,7 @@
 /** The command line of `fault`. */
 
 import { type Command, Option } from "commander";
-import type { Action } from "../../lab/faults/action.ts";
+import type { Action, FaultOptions } from "../../lab/faults/action.ts";
 import { composeOption, dataDirOption, wholeNumber } from "../../lib/arguments.ts";
 import { newCommand } from "../../lib/command.ts";
 import {
@@ -10,18 +10,6 @@ import {
   addNodeCommands,
   addOtherCommands,
 } from "./commands.ts";
-
-export type FaultOptions = {
-  readonly action: Action;
-  readonly dataDir: string;
-  /** Whether the data directory is the default, and not one that the user chose. */
-  readonly dataDirIsDefault: boolean;
-  /** A compose project's name; `null`: none was given. */
-  readonly project: string | null;
-  readonly wait: boolean;
-  /** Seconds. */
-  readonly timeout: number;
-};
 
 type Parsed = Pick<FaultOptions, "dataDir" | "wait" | "timeout"> & { readonly compose?: string };
 

@@ -2,15 +2,7 @@
 import { type Command, Option } from "commander";
 import { httpUrl } from "../../lib/arguments.ts";
 import { newCommand, UsageError } from "../../lib/command.ts";
-
-/** How to reach one of the two clusters. */
-export type Place = {
-  readonly url: string;
-  readonly rpcUrl: string;
-  readonly token: string | undefined;
-  /** The password of its user `root`. */
-  readonly password: string | undefined;
-};
+import type { Place } from "../../operations/move/cluster.ts";
 
 export type MoveOptions = {
   readonly from: Place;

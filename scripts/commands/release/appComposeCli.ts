@@ -1,7 +1,8 @@
 /** Defines and checks the options of `app-compose`. */
-import { type Command, InvalidArgumentError } from "commander";
+import type { Command } from "commander";
 import { newCommand } from "../../lib/command.ts";
 import type { ClusterValues } from "../../operations/release/appCompose.ts";
+import { collectValues } from "../shared/clusterValues.ts";
 
 export type AppComposeOptions = {
   readonly values: ClusterValues;
@@ -38,12 +39,4 @@ export function command(): Command {
     )
     .option("--output <file>", "what to write", "app-compose.json")
     .option("--record <file>", "the file that lists the releases", "compose/releases.json");
-}
-
-/** Takes `NAME=value`, one after the other. @throws InvalidArgumentError */
-export function collectValues(text: string, before: ClusterValues = {}): ClusterValues {
-  const [, name = "", value = ""] = /^([A-Z][A-Z0-9_]*)=(.*)$/s.exec(text) ?? [];
-  if (name === "") throw new InvalidArgumentError("Expected NAME=value, of a node's variable.");
-  if (name in before) throw new InvalidArgumentError(`Expected ${name} once.`);
-  return { ...before, [name]: value };
 }

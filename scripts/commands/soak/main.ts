@@ -12,7 +12,7 @@ import { type Sample, series } from "../../lab/soak/series.ts";
 import { accountsOf, findingsOf, isWell, warmUpOf } from "../../lab/soak/verdict.ts";
 import { exitCodes, type Result } from "../../lib/command.ts";
 import { complain, say } from "../../lib/terminal.ts";
-import type { Cluster } from "../../local/handle.ts";
+import type { Cluster } from "../../local/clusterType.ts";
 import { startCluster } from "../../local/launch.ts";
 import { findBasePort } from "../../target/ports.ts";
 import { parseSoakOptions, type SoakOptions } from "./cli.ts";

@@ -2,7 +2,7 @@
 import { relative } from "node:path";
 import type { Contracts } from "../../contracts/contracts.ts";
 import { columns } from "../../lib/columns.ts";
-import type { Cluster, ClusterNode } from "../../local/handle.ts";
+import type { Cluster, ClusterNode } from "../../local/clusterType.ts";
 import type { Identity } from "../../local/members/identities.ts";
 import { attestationRoot } from "../../target/layout.ts";
 import { host, pccsPortOf } from "../../target/ports.ts";

@@ -10,10 +10,10 @@ import { keysText, type LeftOut, leftOutLines } from "../../operations/store/lef
 import { type Restored, restoreKeys } from "../../operations/store/restore.ts";
 import { readKeys } from "../../operations/store/save.ts";
 import { createSelection, type Selection } from "../../operations/store/selection.ts";
+import { judge } from "../../operations/verify/verifyTarget.ts";
 import { findMembers } from "../../target/find.ts";
 import { namedMembers } from "../../target/options.ts";
 import { parseVerifyOptions } from "../verify/cli.ts";
-import { judge } from "../verify/main.ts";
 import { parseStoreOptions, type StoreOptions, type Task } from "./cli.ts";
 
 /** etcd's API cannot write guarded keys, so a saved file is no backup of them. */

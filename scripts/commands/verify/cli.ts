@@ -3,26 +3,7 @@ import { type Command, InvalidArgumentError } from "commander";
 import { type TcbStatus, tcbStatuses } from "../../../node/src/runtime/attestation.ts";
 import { address, dataDirOption, httpUrl, isHttpUrl } from "../../lib/arguments.ts";
 import { newCommand } from "../../lib/command.ts";
-
-export type VerifyOptions = {
-  /** A node's URL, or the contract's address in lower case; absent: the local cluster's. */
-  readonly target?: string;
-  readonly rpc: readonly string[];
-  readonly contract?: string;
-  /** A file, or `dev`; absent: Intel's root. */
-  readonly root?: string;
-  /** The URL for collateral; absent: the newest that any member serves is checked and used. */
-  readonly pccs?: string;
-  readonly tcbPolicy: readonly TcbStatus[];
-  readonly measurements?: string;
-  /** Lower-case hex without 0x. */
-  readonly composeHash: readonly string[];
-  readonly maxAgeMs: number;
-  readonly timeoutMs: number;
-  readonly quorum: boolean;
-  readonly verbose: boolean;
-  readonly dataDir: string;
-};
+import type { Standards, VerifyOptions } from "../../operations/verify/options.ts";
 
 type Parsed = Omit<VerifyOptions, "target" | "maxAgeMs" | "timeoutMs"> & Times;
 
@@ -43,11 +24,6 @@ export function verifyOptionsOf(verify: Command): VerifyOptions {
   return { ...rest, ...named };
 }
 
-/** The options that `withStandards` defines. */
-export type Standards = Omit<
-  VerifyOptions,
-  "target" | "rpc" | "contract" | "quorum" | "verbose" | "dataDir"
->;
 export type GivenStandards = Omit<Standards, "maxAgeMs" | "timeoutMs"> & Times;
 type Times = { readonly maxAge: number; readonly timeout: number };
 

@@ -1,12 +1,8 @@
 /** Checks a cluster from outside: reads the options, asks, examines, and prints the verdict. */
-import { printable } from "../../../node/src/runtime/lib/printable.ts";
-import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
-import { reasonOf, StartError } from "../../lib/failure.ts";
-import { readMemberNames } from "../../lib/memberNames.ts";
-import { composedFor, placeOf, trustOf } from "../../operations/verify/place.ts";
-import { documentOf, isAccepted, type Report, tableOf } from "../../operations/verify/report.ts";
-import { verifyCluster } from "../../operations/verify/verify.ts";
-import { parseVerifyOptions, type VerifyOptions } from "./cli.ts";
+import { exitCodes, type Result } from "../../lib/command.ts";
+import { documentOf, isAccepted, tableOf } from "../../operations/verify/report.ts";
+import { examineCluster, withMemberNames } from "../../operations/verify/verifyTarget.ts";
+import { parseVerifyOptions } from "./cli.ts";
 
 /**
  * Exit code 0 if every member passes every check (with `--quorum`: a quorum of them); 1 if not, or
@@ -16,41 +12,4 @@ export async function main(args: readonly string[]): Promise<Result> {
   const report = await withMemberNames(await examineCluster(parseVerifyOptions(args)));
   const exitCode = isAccepted(report) ? exitCodes.done : exitCodes.notDone;
   return { exitCode, document: documentOf(report), text: tableOf(report) };
-}
-
-/**
- * For commands that mention members only when they refuse a cluster.
- *
- * @throws UsageError; Error if the chain cannot say
- */
-export async function judge(options: VerifyOptions): Promise<Report> {
-  const report = await examineCluster(options);
-  return report.verdict.members.every(({ passes }) => passes) ? report : withMemberNames(report);
-}
-
-/** Names come from the chain, like everything else that is believed here. */
-async function withMemberNames(report: Report): Promise<Report> {
-  const { place, verdict } = report;
-  const [rpc] = place.endpoints;
-  if (rpc === undefined) return report;
-  const tokenNames = await readMemberNames(rpc, place.contract, verdict.cluster);
-  const nodeNames = new Map([...tokenNames, ...place.nodeNames]);
-  return { ...report, place: { ...place, nodeNames } };
-}
-
-async function examineCluster(options: VerifyOptions): Promise<Report> {
-  try {
-    const composed = await composedFor(options);
-    const trust = trustOf(options, composed);
-    const place = await placeOf(options, composed);
-    const verdict = await verifyCluster(options, place, trust);
-    const { quorum: quorumIsEnough, verbose: isVerbose } = options;
-    return { verdict, place, trust, quorumIsEnough, isVerbose };
-  } catch (error) {
-    // On one line, because much of it comes from nodes and endpoints.
-    const reason = printable(reasonOf(error));
-    // An unreadable data directory counts as a wrong option too.
-    const isMisused = error instanceof UsageError || error instanceof StartError;
-    throw new (isMisused ? UsageError : Error)(reason, { cause: error });
-  }
 }

@@ -4,7 +4,7 @@ import { percentile } from "../../lib/percentile.ts";
 import { complain } from "../../lib/terminal.ts";
 import { type Usage, usageOf } from "../../lib/usage.ts";
 import type { ClosedLoopResult } from "./load/closedLoop.ts";
-import type { Workload } from "./load/etcd/load.ts";
+import type { Workload } from "./load/etcd/workloads.ts";
 import { etcdLoad } from "./load/workers.ts";
 import type { Subject } from "./subject.ts";
 

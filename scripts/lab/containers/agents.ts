@@ -1,11 +1,11 @@
 /** The guest agents of a compose project: one container, and a socket a node in a volume. */
 import { ChangeError } from "../../lib/failure.ts";
-import { nodeName } from "../../local/node.ts";
+import { nodeName } from "../../target/addresses.ts";
 import { docker } from "../../target/docker/docker.ts";
 import { type Parts, paths } from "../../target/docker/parts.ts";
+import { workOn } from "../../target/docker/runOnVolumes.ts";
 import type { AgentFaults } from "../breakable.ts";
 import { kill, start } from "./containers.ts";
-import { workOn } from "./volumes.ts";
 
 const bringSocketsBack =
   `for folder in ${paths.sockets}/node*; do if [ -e "$folder/dstack.sock.away" ]; then ` +

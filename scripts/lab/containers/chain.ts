@@ -3,10 +3,8 @@ import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { ChangeError } from "../../lib/failure.ts";
 import { becomes } from "../../lib/wait.ts";
 import { blocksOf, headOf } from "../../local/chain/blocks.ts";
-import { type Parts, paths } from "../../target/docker/parts.ts";
 import type { ChainFaults } from "../breakable.ts";
 import { start, stop } from "./containers.ts";
-import { workOn } from "./volumes.ts";
 
 /** The chain writes its state when it is asked to end. */
 const graceSeconds = 10;
@@ -38,12 +36,4 @@ export function containerChain({ container, rpc, contractNow, say }: ChainOption
     },
     blockTimeSeconds: null,
   };
-}
-
-/** @throws ChangeError */
-export async function contractOf([node]: Parts["nodes"]): Promise<string> {
-  const text = node === undefined ? "" : await workOn(node, [`cat ${paths.contractFile}`]);
-  const contract = /^CONTRACT_ADDRESS=(0x[0-9a-fA-F]{40})$/m.exec(text)?.[1];
-  if (contract !== undefined) return contract;
-  throw new ChangeError(`there is no contract yet: ${paths.contractFile} names none`);
 }

@@ -3,14 +3,15 @@
 import { ChangeError } from "../../lib/failure.ts";
 import { becomes } from "../../lib/wait.ts";
 import { cloneName } from "../../local/control/faults.ts";
-import { nodeName } from "../../local/node.ts";
+import { nodeName } from "../../target/addresses.ts";
 import { docker } from "../../target/docker/docker.ts";
 import { labels, meshName, type NodePart, nodeIn, type Parts } from "../../target/docker/parts.ts";
+import { mountsOf } from "../../target/docker/runOnVolumes.ts";
 import { type CloneFaults, cloneReadyWithinMs } from "../breakable.ts";
 import { kill, start } from "./containers.ts";
-import type { Mesh } from "./levers.ts";
+import type { Mesh } from "./extras.ts";
 import { connect } from "./networks.ts";
-import { copyDisk, copyPath, mountsOf } from "./volumes.ts";
+import { copyDisk, copyPath } from "./volumes.ts";
 
 /** No port of a clone is published, so it is asked from within, where no certificate needs a check. */
 const question =

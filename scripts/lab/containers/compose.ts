@@ -1,37 +1,23 @@
 /** A cluster that compose has started. Docker carries out its faults. */
 
-import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { findContracts } from "../../contracts/contracts.ts";
 import { handOver } from "../../local/chain/blocks.ts";
-import type { Clocks } from "../../local/network/clocks.ts";
-import type { Endpoints } from "../../local/network/endpoints.ts";
-import { nodeName } from "../../local/node.ts";
+import { nodeName } from "../../target/addresses.ts";
 import { castEndpoint } from "../../target/docker/cast.ts";
+import { contractOf } from "../../target/docker/contract.ts";
 import { type NodePart, nodeIn, partsOf } from "../../target/docker/parts.ts";
 import { type Breakable, type DiskFaults, type NodeFaults, noSavedDisk } from "../breakable.ts";
 import { containerAgents } from "./agents.ts";
-import { containerChain, contractOf } from "./chain.ts";
+import { containerChain } from "./chain.ts";
 import { containerClones } from "./clones.ts";
 import { kill, pause, start, unpause } from "./containers.ts";
-import { containerLevers, type Mesh } from "./levers.ts";
+import type { Extras } from "./extras.ts";
+import { containerLevers } from "./levers.ts";
 import { observe } from "./observe.ts";
 import { openProject } from "./project.ts";
 import { copyDisk, emptyDisk, isSaved, restoreDisk } from "./volumes.ts";
 
 type Say = (line: string) => void;
-
-/** The additions of a cluster that was started for faults, beyond `compose/cluster.yaml`. */
-export type Extras = {
-  /** The networks on which nodes speak to one another. */
-  readonly meshes: readonly Mesh[];
-  /** The chain's endpoint for this machine. */
-  readonly rpc: Endpoint;
-  readonly clocks: Clocks;
-  /** `null`: there is no proxy between nodes and chain. */
-  readonly endpoints: Endpoints | null;
-  /** Called for a clone that has ended, before its container is removed. */
-  readonly cloneEnded: (clone: NodePart) => Promise<void>;
-};
 
 /** @throws ChangeError if the project's containers are no cluster */
 export async function openCompose(

@@ -1,46 +1,12 @@
 /** Controls containers by name or id, and reads their state. */
-import { z } from "zod";
 import { docker, dockerPrinted, type Printed } from "../../target/docker/docker.ts";
-
-export type ContainerState = {
-  readonly name: string;
-  readonly status: "created" | "running" | "paused" | "restarting" | "removing" | "exited" | "dead";
-  /** Exit code of the last end; 0 if it never ended. */
-  readonly exitCode: number;
-  /** The container's address on each network, by docker's name; empty while it does not run. */
-  readonly addresses: ReadonlyMap<string, string>;
-};
-
-const inspectedSchema = z.array(
-  z.object({
-    Name: z.string(),
-    State: z.object({
-      Status: z.enum(["created", "running", "paused", "restarting", "removing", "exited", "dead"]),
-      ExitCode: z.number(),
-    }),
-    NetworkSettings: z.object({
-      Networks: z.record(z.string(), z.object({ IPAddress: z.string() })),
-    }),
-  }),
-);
+import { type ContainerState, parseInspected } from "../../target/docker/inspect.ts";
 
 /** @throws DockerError if there is no such container */
 export async function stateOf(container: string): Promise<ContainerState> {
   const [state] = parseInspected(await docker(["container", "inspect", container]));
   if (state === undefined) throw new Error(`docker says nothing of ${container}`);
   return state;
-}
-
-/** @param text the output of `docker container inspect` */
-export function parseInspected(text: string): readonly ContainerState[] {
-  return inspectedSchema.parse(JSON.parse(text)).map(({ Name, State, NetworkSettings }) => ({
-    name: Name.replace(/^\//, ""),
-    status: State.Status,
-    exitCode: State.ExitCode,
-    addresses: new Map(
-      Object.entries(NetworkSettings.Networks).map(([network, at]) => [network, at.IPAddress]),
-    ),
-  }));
 }
 
 const isDown = ["created", "exited"] as const;

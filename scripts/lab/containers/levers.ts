@@ -2,19 +2,12 @@
 
 import { ChangeError } from "../../lib/failure.ts";
 import type { LeverRequest, Mark } from "../../local/control/words.ts";
-import { nodeName } from "../../local/node.ts";
+import { cutOffMark } from "../../local/control/words.ts";
+import { nodeName } from "../../target/addresses.ts";
 import { meshName, type NodePart, type Parts } from "../../target/docker/parts.ts";
 import type { Breakable } from "../breakable.ts";
-import { cutOffMark } from "../observation.ts";
-import type { Extras } from "./compose.ts";
+import type { Extras, Mesh } from "./extras.ts";
 import { connect, disconnect } from "./networks.ts";
-
-/** A network on which only these nodes speak to one another. */
-export type Mesh = {
-  /** Docker's name for it. */
-  readonly network: string;
-  readonly numbers: readonly number[];
-};
 
 export type LeversOptions = {
   readonly partsNow: () => Promise<Parts>;

@@ -1,7 +1,7 @@
 /** The folders of a cluster of containers under test, and the names of its parts. */
 import { join } from "node:path";
 import { makeFolder } from "../../../node/src/folder.ts";
-import { nodeName } from "../../local/node.ts";
+import { nodeName } from "../../target/addresses.ts";
 import { chainPortOf, firstNumbers, host, nodePortsOf } from "../../target/ports.ts";
 
 /** All folders are absolute paths on the host, and are mounted into containers. */

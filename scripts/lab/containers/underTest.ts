@@ -2,9 +2,9 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { StartError } from "../../lib/failure.ts";
+import { projectRoot } from "../../lib/projectRoot.ts";
 import { becomes } from "../../lib/wait.ts";
 import { serves, whyNotServing } from "../../local/node.ts";
-import { projectRoot } from "../../local/programs.ts";
 import { docker, type Printed } from "../../target/docker/docker.ts";
 import { logsOf } from "./containers.ts";
 import { baseSchema, modelOf } from "./model.ts";

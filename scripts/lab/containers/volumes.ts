@@ -4,14 +4,12 @@
  * Copies of disks lie in the volume of the guest agents' sockets. `docker compose down --volumes`
  * removes it with the cluster, and a copy must not outlive the chain that it belongs to.
  */
-import { nodeName } from "../../local/node.ts";
-import { docker } from "../../target/docker/docker.ts";
-import { labels, type NodePart, paths } from "../../target/docker/parts.ts";
+
+import { nodeName } from "../../target/addresses.ts";
+import { type NodePart, paths } from "../../target/docker/parts.ts";
+import { workOn } from "../../target/docker/runOnVolumes.ts";
 
 export type Purpose = "saved" | "clones";
-
-/** A node with an engine's socket is root, on volumes of the image's own user. For any other user they do nothing. */
-const overOthersFiles = ["CHOWN", "DAC_OVERRIDE", "FOWNER"].flatMap((name) => ["--cap-add", name]);
 
 export function copyPath(purpose: Purpose, number: number): string {
   return `${paths.sockets}/faults/${purpose}/${nodeName(number)}`;
@@ -46,27 +44,4 @@ export async function emptyDisk(node: NodePart): Promise<void> {
 export async function restoreDisk(node: NodePart): Promise<void> {
   const saved = copyPath("saved", node.number);
   await workOn(node, [`find ${paths.data} -mindepth 1 -delete`, `cp -a ${saved}/. ${paths.data}`]);
-}
-
-/**
- * @param steps shell commands, each run only if those before it succeeded
- * @returns their output
- * @throws DockerError
- */
-export function workOn(node: NodePart, steps: readonly string[]): Promise<string> {
-  const mounts = mountsOf(node);
-  const confined = ["--network", "none", "--read-only", "--cap-drop", "ALL", "--user", node.user];
-  const script = steps.join(" && ");
-  // The image carries its project's label. With it, `docker compose up` would report this container in its output.
-  const outsideProject = ["--label", `${labels.project}=`];
-  const options = [...confined, ...overOthersFiles, ...mounts, ...outsideProject];
-  return docker(["run", "--rm", ...options, node.image, "sh", "-c", script]);
-}
-
-/** All of the node's volumes, at the same mount points. */
-export function mountsOf({ volumes }: NodePart): readonly string[] {
-  return [...volumes].flatMap(([path, { name, writable }]) => [
-    "--volume",
-    `${name}:${path}${writable ? "" : ":ro"}`,
-  ]);
 }

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { makeFolder } from "../../../node/src/folder.ts";
 import type { Command } from "../../lib/child.ts";
-import { nodeName } from "../../local/node.ts";
+import { nodeName } from "../../target/addresses.ts";
 import type { DiskCondition } from "./diskPreload.ts";
 
 export type DiskConditions = {

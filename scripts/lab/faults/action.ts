@@ -43,3 +43,14 @@ export type Action =
   | { readonly kind: "stop-agents"; readonly targets: readonly Target[] }
   | { readonly kind: "start-agents" }
   | { readonly kind: "heal" };
+export type FaultOptions = {
+  readonly action: Action;
+  readonly dataDir: string;
+  /** Whether the data directory is the default, and not one that the user chose. */
+  readonly dataDirIsDefault: boolean;
+  /** A compose project's name; `null`: none was given. */
+  readonly project: string | null;
+  readonly wait: boolean;
+  /** Seconds. */
+  readonly timeout: number;
+};

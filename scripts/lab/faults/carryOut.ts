@@ -3,7 +3,7 @@
 import { ChangeError } from "../../lib/failure.ts";
 import { becomes } from "../../lib/wait.ts";
 import type { RpcBehaviour } from "../../local/control/words.ts";
-import { nodeName } from "../../local/node.ts";
+import { nodeName } from "../../target/addresses.ts";
 import { type Breakable, whileStill } from "../breakable.ts";
 import { leaderIn, numbersThat, type Observation } from "../observation.ts";
 import type { Action, NodeAct, Partition } from "./action.ts";

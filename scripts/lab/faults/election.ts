@@ -5,7 +5,7 @@ import { elapsed } from "../../lib/elapsed.ts";
 import { get } from "../../lib/get.ts";
 import { readJson } from "../../lib/readJson.ts";
 import { becomes } from "../../lib/wait.ts";
-import { nodeName } from "../../local/node.ts";
+import { nodeName } from "../../target/addresses.ts";
 import { leaderIn, type Observation, observeNode } from "../observation.ts";
 
 export type ElectionStep = {

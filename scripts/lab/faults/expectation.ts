@@ -1,7 +1,7 @@
 /** The state that a cluster should reach after a fault, as far as the protocol says. */
 import { quorumSize } from "../../../node/src/consensus/state/quorum.ts";
 import { isLive } from "../../local/members/status.ts";
-import { nodeName } from "../../local/node.ts";
+import { nodeName } from "../../target/addresses.ts";
 import {
   isHampered,
   leaderIn,

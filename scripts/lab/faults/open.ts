@@ -1,11 +1,11 @@
 /** Opens the running cluster that `fault` or `status` is about. */
 
-import type { FaultOptions } from "../../commands/fault/cli.ts";
 import { requestChange, requestNotes } from "../../local/control/client.ts";
 import type { FaultRequest } from "../../local/control/words.ts";
 import { findLocalCluster } from "../../target/find.ts";
 import type { Breakable } from "../breakable.ts";
 import { openProcesses } from "../processes/processes.ts";
+import type { FaultOptions } from "./action.ts";
 
 type Chosen = Pick<FaultOptions, "dataDir" | "dataDirIsDefault" | "project">;
 

@@ -1,5 +1,5 @@
 /** Whether a cluster has adapted to a fault. */
-import { nodeName } from "../../local/node.ts";
+import { nodeName } from "../../target/addresses.ts";
 import { isHampered, leaderIn, type Observation, type ObservedNode } from "../observation.ts";
 
 /** The state that a cluster should reach. */

@@ -2,7 +2,7 @@
 import { printable } from "../../../node/src/runtime/lib/printable.ts";
 import { columns } from "../../lib/columns.ts";
 import type { Identity } from "../../local/members/identities.ts";
-import { nodeName } from "../../local/node.ts";
+import { nodeName } from "../../target/addresses.ts";
 import type { Observation, ObservedNode } from "../observation.ts";
 
 /** Maximum length of a node's trouble in the table. */

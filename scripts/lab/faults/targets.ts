@@ -1,7 +1,7 @@
 /** Finds the nodes that a word on the command line means, in the cluster as it is seen. */
 import { InvalidArgumentError } from "commander";
 import { ChangeError } from "../../lib/failure.ts";
-import { nodeName } from "../../local/node.ts";
+import { nodeName } from "../../target/addresses.ts";
 import { nodeNumberMax } from "../../target/ports.ts";
 import { leaderIn, type Observation } from "../observation.ts";
 import type { Target } from "./action.ts";

@@ -2,12 +2,12 @@
 import { existsSync } from "node:fs";
 import { rename } from "node:fs/promises";
 import { ChangeError } from "../../lib/failure.ts";
-import { recordOfRunning } from "../../local/control/client.ts";
-import { nodeName } from "../../local/node.ts";
+import type { FaultRequest, Note } from "../../local/control/words.ts";
 import { agentsName } from "../../local/nodes.ts";
+import { nodeName } from "../../target/addresses.ts";
 import { guestSocket, type Layout } from "../../target/layout.ts";
+import { recordOfRunning } from "../../target/runningCluster.ts";
 import type { AgentFaults } from "../breakable.ts";
-import type { Starter } from "./processes.ts";
 
 const away = ".away";
 
@@ -49,3 +49,9 @@ export function localAgents(
     },
   };
 }
+
+/** The part that runs the processes: in this process, or at the other end of a socket. */
+export type Starter = {
+  carryOut(request: FaultRequest): Promise<void>;
+  notes(): Promise<readonly Note[]>;
+};

@@ -5,7 +5,7 @@ import { isRunning } from "../../lib/identity.ts";
 import { isStopped } from "../../lib/stopped.ts";
 import { headOf } from "../../local/chain/blocks.ts";
 import type { Note } from "../../local/control/words.ts";
-import { nodeName, nodeUrl, rpcUrlOf } from "../../local/node.ts";
+import { nodeName, nodeUrl, rpcUrlOf } from "../../target/addresses.ts";
 import { guestSocket } from "../../target/layout.ts";
 import type { ClusterRecord } from "../../target/record.ts";
 import { agentlessMark, type Observation, type ObservedNode, observeNode } from "../observation.ts";

@@ -9,13 +9,12 @@ import { findContracts } from "../../contracts/contracts.ts";
 import { ChangeError } from "../../lib/failure.ts";
 import { becomes } from "../../lib/wait.ts";
 import { blocksOf, handOver } from "../../local/chain/blocks.ts";
-import { recordOfRunning } from "../../local/control/client.ts";
 import { cloneName } from "../../local/control/faults.ts";
-import type { FaultRequest, Note } from "../../local/control/words.ts";
 import { statusAt } from "../../local/members/status.ts";
 import { cloneDisk, cloneUrl } from "../../local/network/levers.ts";
-import { nodeName, nodeUrl, rpcUrlOf } from "../../local/node.ts";
+import { nodeName, nodeUrl, rpcUrlOf } from "../../target/addresses.ts";
 import type { Layout } from "../../target/layout.ts";
+import { recordOfRunning } from "../../target/runningCluster.ts";
 import {
   type Breakable,
   type CloneFaults,
@@ -24,14 +23,8 @@ import {
   noSavedDisk,
 } from "../breakable.ts";
 import { copyInto, emptyFolder } from "../disks.ts";
-import { localAgents } from "./agents.ts";
+import { localAgents, type Starter } from "./agents.ts";
 import { observe } from "./observe.ts";
-
-/** The part that runs the processes: in this process, or at the other end of a socket. */
-export type Starter = {
-  carryOut(request: FaultRequest): Promise<void>;
-  notes(): Promise<readonly Note[]>;
-};
 
 const rpcTimeoutMs = 10_000;
 /** The role that a node reports before it has read its place from the chain. */

@@ -2,19 +2,20 @@
 import { existsSync, readFileSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
+import type { Cluster } from "../../local/clusterType.ts";
 import type { AdaptNode } from "../../local/context.ts";
 import { cloneName } from "../../local/control/faults.ts";
-import type { Cluster } from "../../local/handle.ts";
 import { startCluster } from "../../local/launch.ts";
 import { openLevers } from "../../local/network/levers.ts";
-import { nodeName } from "../../local/node.ts";
+import { nodeName } from "../../target/addresses.ts";
 import { type Layout, layoutOf } from "../../target/layout.ts";
 import { firstNumbers } from "../../target/ports.ts";
 import { createDiskConditions } from "../diskFaults/conditions.ts";
 import { openSmallDisks } from "../disks.ts";
 import { type NodeReports, readNodeLog } from "../nodeLogs.ts";
 import { type Subject, type SubjectOptions, unseen } from "../subject.ts";
-import { openProcesses, type Starter } from "./processes.ts";
+import type { Starter } from "./agents.ts";
+import { openProcesses } from "./processes.ts";
 
 /** @throws StartError. Then nothing is left running */
 export async function startProcesses(

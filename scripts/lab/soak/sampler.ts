@@ -3,7 +3,7 @@ import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { z } from "zod";
 import { usageOf } from "../../lib/usage.ts";
-import type { ClusterNode } from "../../local/handle.ts";
+import type { ClusterNode } from "../../local/clusterType.ts";
 import type { Sample } from "./series.ts";
 
 const askTimeoutMs = 5_000;

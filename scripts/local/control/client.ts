@@ -2,10 +2,8 @@
 import { connect, type Socket } from "node:net";
 import { createInterface } from "node:readline";
 import { ChangeError } from "../../lib/failure.ts";
-import { isRunning } from "../../lib/identity.ts";
 import { controlSocket, type Layout } from "../../target/layout.ts";
-import { type ClusterRecord, readRecord } from "../../target/record.ts";
-import { startCommand, stopCommand } from "../plan.ts";
+import { recordOfRunning } from "../../target/runningCluster.ts";
 import { type ChangeAnswer, type ChangeRequest, type Note, readAnswer } from "./words.ts";
 
 /**
@@ -67,29 +65,6 @@ async function* answersOn(socket: Socket): AsyncGenerator<ChangeAnswer> {
   } catch (error) {
     if (socket.errored === null) throw error;
   }
-}
-
-/** @throws ChangeError that says how to start a cluster, if none runs on the data directory */
-export function recordOfRunning(layout: Layout): ClusterRecord {
-  const record = readRecord(layout.record);
-  if (record === null) {
-    throw new ChangeError(
-      `there is no cluster in ${layout.dataDir}; ${startCommand(layout)} makes one`,
-    );
-  }
-  if (record.supervisor === null || !isRunning(record.supervisor)) {
-    const left = record.processes.filter(isRunning).length;
-    if (left > 0) {
-      throw new ChangeError(
-        `the starter of ${layout.dataDir} is gone, and ${left} of its processes run still; ` +
-          `${stopCommand(layout)} ends them`,
-      );
-    }
-    throw new ChangeError(
-      `nothing runs on ${layout.dataDir}; ${startCommand(layout)} starts its cluster again`,
-    );
-  }
-  return record;
 }
 
 function connectTo(path: string, layout: Layout): Promise<Socket> {

@@ -1,35 +1,12 @@
 /** Faults that only the parent of the processes can cause or end. Each is one step. */
-import type { Command } from "../../lib/child.ts";
+
 import { ChangeError } from "../../lib/failure.ts";
 import { stopped } from "../../lib/stopped.ts";
 import type { Supervisor } from "../../lib/supervisor.ts";
-import type { Cluster } from "../handle.ts";
-import { nodeName } from "../node.ts";
-import type { FaultRequest, LeverRequest, Mark, Note } from "./words.ts";
-
-/** The levers that a start with `--faults` has put into the nodes' path, and into their processes. */
-export type Levers = {
-  /** @returns what was done, for people */
-  pull(request: LeverRequest): Promise<string>;
-  /** Undoes all of these faults. */
-  releaseLevers(): Promise<void>;
-  marksOn(number: number): readonly Mark[];
-  /**
-   * Starts a second process of a node, from a copy of its disk that was made before.
-   *
-   * @throws ChangeError if the node was never started, or there is no such copy
-   */
-  clone(number: number): Command;
-};
-
-export type Faults = {
-  /**
-   * @returns what was done, for people
-   * @throws ChangeError
-   */
-  carryOut(request: FaultRequest): Promise<string>;
-  notes(): readonly Note[];
-};
+import { nodeName } from "../../target/addresses.ts";
+import type { Cluster, Faults } from "../clusterType.ts";
+import type { Levers } from "./injectors.ts";
+import type { FaultRequest, Mark, Note } from "./words.ts";
 
 type Struck = Pick<
   Cluster,

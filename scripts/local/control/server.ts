@@ -5,8 +5,8 @@
 import { chmod, rm } from "node:fs/promises";
 import { createServer, type Socket } from "node:net";
 import { reasonOf } from "../../lib/failure.ts";
+import type { Faults } from "../clusterType.ts";
 import type { ChangeOptions, Changes } from "../members/changes.ts";
-import type { Faults } from "./faults.ts";
 import { type ChangeAnswer, type ChangeRequest, readRequest } from "./words.ts";
 
 /** The parts that carry out the requests. */

@@ -128,6 +128,7 @@ export type Mark = {
   /** Whether the node may fail to serve as long as the fault lasts. */
   readonly hampers: boolean;
 };
+
 export type Note = Mark & { readonly number: number };
 export type ChangeRequest = z.infer<typeof requestSchema>;
 export type ChangeAnswer = z.infer<typeof answerSchema>;
@@ -149,3 +150,5 @@ export function readAnswer(line: string): ChangeAnswer | null {
   const read = readJson(line, answerSchema);
   return read.ok ? read.value : null;
 }
+
+export const cutOffMark: Mark = { text: "cut off", hampers: true };

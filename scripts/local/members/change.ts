@@ -1,6 +1,7 @@
 /** The context of every change of the members. */
+
+import { nodeName } from "../../target/addresses.ts";
 import type { Context } from "../context.ts";
-import { nodeName } from "../node.ts";
 
 export type Change = {
   readonly context: Context;

@@ -1,8 +1,8 @@
 /** Changes of a running cluster's members. Only one is made at a time, whoever asks. */
 import { setTimeout as delay } from "node:timers/promises";
 import { ChangeError, reasonOf } from "../../lib/failure.ts";
+import { nodeName } from "../../target/addresses.ts";
 import type { Context } from "../context.ts";
-import { nodeName } from "../node.ts";
 import { blocksMs } from "../nodes.ts";
 import { linesAbout, type WaitLimits } from "./change.ts";
 import { createDepartures, type Departure, type Departures } from "./departures.ts";
@@ -19,6 +19,7 @@ export type ChangeOptions = {
   /** Told each step, for people. */
   readonly tell?: ((line: string) => void) | undefined;
 };
+
 export type LeaveOptions = ChangeOptions & {
   /** For a node that is no longer a member: ends its process and removes it from the record. */
   readonly forget?: boolean;

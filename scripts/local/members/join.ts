@@ -3,10 +3,11 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { quorumSize } from "../../../node/src/consensus/state/quorum.ts";
 import { ChangeError, reasonOf } from "../../lib/failure.ts";
+import { nodeName, nodeUrl, rpcUrlOf } from "../../target/addresses.ts";
 import { guestSocket } from "../../target/layout.ts";
 import { setUp } from "../chain/setup.ts";
 import type { Context } from "../context.ts";
-import { nodeName, nodeUrl, rpcUrlOf, serves } from "../node.ts";
+import { serves } from "../node.ts";
 import { answerTimeoutMs, blocksMs, startAgents, startNode } from "../nodes.ts";
 import { agentServiceOf, askAgainMs, type Change, type WaitLimits } from "./change.ts";
 import { operatorOf } from "./operator.ts";

@@ -4,8 +4,8 @@ import { type MembershipReader, membershipReader } from "../../contracts/members
 import { type Outbox, openOutbox } from "../../contracts/outbox.ts";
 import { retire, takeBack } from "../../contracts/tokens.ts";
 import { ChangeError } from "../../lib/failure.ts";
+import { rpcUrlOf } from "../../target/addresses.ts";
 import type { Context } from "../context.ts";
-import { rpcUrlOf } from "../node.ts";
 import { answerTimeoutMs, blocksMs } from "../nodes.ts";
 
 export type Operator = MembershipReader & {

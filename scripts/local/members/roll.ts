@@ -1,6 +1,7 @@
 /** Adds, updates and removes nodes in the record. */
 
 import { ChangeError } from "../../lib/failure.ts";
+import { nodeName } from "../../target/addresses.ts";
 import {
   nodeCountMax,
   nodeNumberMax,
@@ -10,7 +11,6 @@ import {
 } from "../../target/ports.ts";
 import { numbersIn, type RecordedNode } from "../../target/record.ts";
 import type { Context } from "../context.ts";
-import { nodeName } from "../node.ts";
 
 /**
  * Takes the next number, if its ports are free.

@@ -14,9 +14,9 @@ import {
 } from "../../contracts/proposal.ts";
 import { encodeMint } from "../../contracts/tokens.ts";
 import { ChangeError } from "../../lib/failure.ts";
+import { nodeName, rpcUrlOf } from "../../target/addresses.ts";
+import { whereText } from "../../target/runningCluster.ts";
 import type { Context } from "../context.ts";
-import { nodeName, rpcUrlOf } from "../node.ts";
-import { whereText } from "../plan.ts";
 
 const callTimeoutMs = 5_000;
 

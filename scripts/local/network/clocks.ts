@@ -5,8 +5,8 @@ import { fileURLToPath } from "node:url";
 import { makeFolder } from "../../../node/src/folder.ts";
 import type { Command } from "../../lib/child.ts";
 import { signedDuration } from "../../lib/duration.ts";
+import { nodeName } from "../../target/addresses.ts";
 import type { Mark } from "../control/words.ts";
-import { nodeName } from "../node.ts";
 
 export type Clocks = {
   adapt(number: number, command: Command): Command;

@@ -1,8 +1,8 @@
 /** The faults of the links between nodes. Each direction combines the faults of its two ends. */
 
-import { cutOffMark } from "../../lab/observation.ts";
+import { nodeName } from "../../target/addresses.ts";
 import type { Mark } from "../control/words.ts";
-import { nodeName } from "../node.ts";
+import { cutOffMark } from "../control/words.ts";
 import { type LinkState, openLink } from "./link.ts";
 
 const unheardMark: Mark = { text: "not heard", hampers: true };
@@ -27,6 +27,7 @@ export type Partition = {
   /** Whether earlier partitions stay. */
   readonly stay?: boolean | undefined;
 };
+
 export type Slowness = Pick<LinkState, "delayMs" | "jitterMs" | "bytesPerSecond">;
 
 export function createLinkFaults(): LinkFaults {

@@ -6,11 +6,11 @@
  */
 
 import type { Command } from "../../lib/child.ts";
+import { nodeName } from "../../target/addresses.ts";
 import { host, nodePortsOf } from "../../target/ports.ts";
 import type { ClusterRecord } from "../../target/record.ts";
 import { cloneName } from "../control/faults.ts";
 import type { Mark } from "../control/words.ts";
-import { nodeName } from "../node.ts";
 import { createLinkFaults, type LinkFaults } from "./linkFaults.ts";
 import { ownerOf } from "./owner.ts";
 import { startPeerProxy } from "./peerProxy.ts";

@@ -18,12 +18,12 @@ import { JsonError, parseSteps } from "../../../node/src/http/message/parse.ts";
 import { answerProblem, RequestError } from "../../../node/src/http/message/problem.ts";
 import { inBothCases } from "../../../node/src/http/routes/snakeCaseAnswers.ts";
 import { finish } from "../../../node/src/store/steps.ts";
-import type { Program } from "../../commands/adapter/cli.ts";
 import { UsageError } from "../../lib/command.ts";
 import { createFailover, type Failover, MemberError } from "../../lib/failover.ts";
 import { reasonOf } from "../../lib/failure.ts";
 import { type Fields, refuse } from "./fields.ts";
 import { isLegacyPath, toLegacyResponse } from "./legacyResponses.ts";
+import type { Program } from "./program.ts";
 import type { WriteHandler } from "./writes.ts";
 
 export type ServerOptions = Program & {

@@ -1,7 +1,6 @@
 /** Translates each write of a VeriFrame or Fog Compute client into signed calls. The adapter signs nothing else. */
 import type { z } from "zod";
 import type { viewOf } from "../../../node/src/services/jobs/views.ts";
-import type { Program } from "../../commands/adapter/cli.ts";
 import { type Parts, postFunded } from "../jobs/post.ts";
 import type { Market } from "../worker/market.ts";
 import * as fields from "./fields.ts";
@@ -15,6 +14,7 @@ import {
 } from "./fields.ts";
 import type { Leases } from "./leases.ts";
 import type { Payments } from "./payments.ts";
+import type { Program } from "./program.ts";
 
 /** @param id the path's parameter, if it has one @param key the call's `Idempotency-Key` */
 export type WriteHandler = (input: Fields, id: string, key?: string) => Promise<object>;

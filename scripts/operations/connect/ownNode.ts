@@ -10,7 +10,6 @@ import type { Server, Socket } from "node:net";
 import { setTimeout as pause } from "node:timers/promises";
 import { EtcdError } from "../../../node/src/stateMachine/etcd/errors.ts";
 import { ownApp, ownAppPrefix } from "../../../node/src/stateMachine/etcd/rights.ts";
-import type { OwnOptions } from "../../commands/connect/cli.ts";
 import { admit } from "../../lib/admit.ts";
 import { reasonOf } from "../../lib/failure.ts";
 import { post } from "../../lib/post.ts";
@@ -18,6 +17,7 @@ import { anybody } from "../../lib/speakTo.ts";
 import { complain } from "../../lib/terminal.ts";
 import { host } from "../../target/ports.ts";
 import { type Identity, parseIdentity } from "./identity.ts";
+import type { OwnOptions } from "./options.ts";
 import { writeSecrets } from "./secrets.ts";
 import { openTunnel } from "./tunnel.ts";
 

@@ -6,7 +6,7 @@ import { rename, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { makeFolder } from "../../../node/src/folder.ts";
 import { guestAgent } from "../../../node/src/tee/own/agent.ts";
-import type { OwnOptions } from "../../commands/connect/cli.ts";
+import type { OwnOptions } from "./options.ts";
 
 /** Databases keep their passwords, so this must never change. No key of a node has a path that begins like it. */
 const pathPrefix = "members-app/secret/";

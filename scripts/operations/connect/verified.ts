@@ -1,11 +1,11 @@
 /** `connect` to any cluster: forwards connections to the members that pass `verify`. */
 
-import type { ConnectOptions } from "../../commands/connect/cli.ts";
-import { judge } from "../../commands/verify/main.ts";
 import { complain } from "../../lib/terminal.ts";
 import { isAccepted, type Report, refusalOf, summaryOf } from "../verify/report.ts";
 import { mayPassSoon } from "../verify/verify.ts";
+import { judge } from "../verify/verifyTarget.ts";
 import { createIdentityLoader } from "./identity.ts";
+import type { ConnectOptions } from "./options.ts";
 import { type Member, openTunnel, type TrustedMembers } from "./tunnel.ts";
 
 /** Time between two verifications. Members re-attest one another equally often. */

@@ -5,7 +5,7 @@
  */
 import { union } from "./chooseDeployment.ts";
 import type { Bytes32 } from "./deployment.ts";
-import type { DesiredState } from "./plan.ts";
+import type { DesiredState } from "./planTypes.ts";
 
 export type Allowlists = {
   readonly composeHashes: readonly Bytes32[];

@@ -1,10 +1,10 @@
 /** Decides what to deploy, from earlier decisions and the present options. */
 
-import type { DeployOptions } from "../../commands/deploy/cli.ts";
 import { UsageError } from "../../lib/command.ts";
 import { type ClusterValues, problemsIn } from "../release/appCompose.ts";
 import { readFurtherServices } from "../release/furtherServices.ts";
 import type { Address, Bytes32, Deployment } from "./deployment.ts";
+import type { DeployOptions } from "./options.ts";
 
 const memberCount = 3;
 

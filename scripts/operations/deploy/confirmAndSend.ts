@@ -3,7 +3,7 @@ import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { exitCodes, type Result } from "../../lib/command.ts";
 import { say } from "../../lib/terminal.ts";
 import { confirm } from "./confirm.ts";
-import type { Step } from "./plan.ts";
+import type { Step } from "./planTypes.ts";
 import { planText, stepsOf } from "./report.ts";
 import { filterSendable, type SendStepsOptions, sendSteps } from "./sendSteps.ts";
 

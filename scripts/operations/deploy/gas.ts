@@ -1,5 +1,5 @@
 /** The cost of a cluster on its chain: for its deployment, and each month. */
-import { transactionGweiMax } from "../../../node/src/config/config.ts";
+import { transactionGweiMax } from "../../../node/src/config/schema.ts";
 import type { ClusterValues } from "../release/appCompose.ts";
 
 /** Gas limits of whole transactions. Tests compare them with the actual use. */

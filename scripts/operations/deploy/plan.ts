@@ -2,6 +2,7 @@
  * Plans the missing steps as transactions, in order. It uses only the chain's state, so a deployment can be continued
  * at any point. This file does no I/O.
  */
+
 import * as AbiFunction from "ox/AbiFunction";
 import { membershipAbi } from "../../../node/src/chain/abi/membership.abi.ts";
 import { factory } from "../../contracts/factory.ts";
@@ -9,25 +10,13 @@ import type { GovernanceContract } from "../../contracts/governance.ts";
 import type { JobContract } from "../../contracts/jobBook.ts";
 import { applyToAllowlists, findMembersAtRisk, type RunningMember } from "./allowlists.ts";
 import { encodeMembershipCreation } from "./creation.ts";
-import type { Address, Bytes32, Deployment } from "./deployment.ts";
+import type { Address, Bytes32 } from "./deployment.ts";
 import { gasLimits } from "./gas.ts";
 import { encodeRegisterApp } from "./kms.ts";
 import type { Membership } from "./membership.ts";
+import type { DesiredState, Step } from "./planTypes.ts";
 import { lossSteps, returnsLater, tokenSteps, waitingProblems } from "./tokens.ts";
 import { votesOf } from "./votes.ts";
-
-export type Step = {
-  readonly what: string;
-  /** The account that has to send it: the contract's owner, a token's holder, or anybody who pays. */
-  readonly by: Address | "anyone";
-  readonly to: Address;
-  readonly data: `0x${string}`;
-  readonly value: bigint;
-  /** Maximum gas, as measured by the contract's tests. A chain may add fees of its own. */
-  readonly gas: bigint;
-  /** A contract that this step creates. */
-  readonly creates?: Address;
-};
 
 export type Plan = {
   readonly steps: readonly Step[];
@@ -37,18 +26,6 @@ export type Plan = {
   readonly problems: readonly string[];
   /** Steps for another run, because the cluster has to act before; one sentence each. */
   readonly later: readonly string[];
-};
-
-export type DesiredState = {
-  readonly deployment: Deployment & { readonly contract: Address };
-  /** The hashes of the app-compose.json, and of other forms of it. */
-  readonly composeHashes: readonly Bytes32[];
-  /** Whether to remove hashes that were allowed earlier. */
-  readonly prune: boolean;
-  /** Whether to shorten allowlists even if members do not report what they run. */
-  readonly despiteSilence: boolean;
-  /** Wei in a full wallet. A node's wallet is filled up once it has less than a third of this. */
-  readonly funds: bigint;
 };
 
 export type ChainState = {

@@ -8,7 +8,8 @@ import { missingContracts } from "./contracts.ts";
 import type { Address } from "./deployment.ts";
 import { kmsReader } from "./kms.ts";
 import { type Membership, newMembership, readMembership } from "./membership.ts";
-import type { ChainState, DesiredState } from "./plan.ts";
+import type { ChainState } from "./plan.ts";
+import type { DesiredState } from "./planTypes.ts";
 import { runningMembers } from "./running.ts";
 import { tokensWanted } from "./tokens.ts";
 

@@ -8,7 +8,6 @@ import { dirname, join } from "node:path";
 import { createInterface } from "node:readline";
 import { rpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { makeFolder } from "../../../node/src/folder.ts";
-import type { DeployOptions } from "../../commands/deploy/cli.ts";
 import { deployDevelopmentKms } from "../../contracts/kms.ts";
 import type { Result } from "../../lib/command.ts";
 import { fetchedFoundryProgram } from "../../lib/foundry.ts";
@@ -19,6 +18,7 @@ import { templateOf } from "../release/appCompose.ts";
 import { composeHashOf } from "../release/composeHash.ts";
 import { type Release, readReleases } from "../release/records.ts";
 import type { Address } from "./deployment.ts";
+import type { DeployOptions } from "./options.ts";
 
 /** The id of Base, where Phala Cloud has a KMS, so that its files are written too. */
 const chainId = 8_453;

@@ -4,7 +4,7 @@ import { formatCallArguments } from "../../contracts/proposal.ts";
 import { columns } from "../../lib/columns.ts";
 import type { Address, Deployment } from "./deployment.ts";
 import type { Membership } from "./membership.ts";
-import type { Step } from "./plan.ts";
+import type { Step } from "./planTypes.ts";
 import { governanceText, type Voter } from "./votes.ts";
 
 /** @param price wei per gas @param heading describes the steps, before their cost */

@@ -2,7 +2,7 @@
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { viemAt } from "../../lib/viem.ts";
 import type { Address } from "./deployment.ts";
-import type { Step } from "./plan.ts";
+import type { Step } from "./planTypes.ts";
 import { describeTransactionError } from "./refusal.ts";
 import { callText, etherText } from "./report.ts";
 import type { Signer } from "./signer.ts";

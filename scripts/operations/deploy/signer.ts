@@ -12,7 +12,7 @@ import { UsageError } from "../../lib/command.ts";
 import { fetchedFoundryProgram } from "../../lib/foundry.ts";
 import { receiptOf, viemAt } from "../../lib/viem.ts";
 import type { Address } from "./deployment.ts";
-import type { Step } from "./plan.ts";
+import type { Step } from "./planTypes.ts";
 import { describeTransactionError } from "./refusal.ts";
 
 export type SignerOptions = {

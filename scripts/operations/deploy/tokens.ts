@@ -5,7 +5,7 @@ import { encodeMint, encodeTakeBack } from "../../contracts/tokens.ts";
 import type { Address } from "./deployment.ts";
 import { gasLimits } from "./gas.ts";
 import type { Membership } from "./membership.ts";
-import type { DesiredState, Step } from "./plan.ts";
+import type { DesiredState, Step } from "./planTypes.ts";
 import { votesOf } from "./votes.ts";
 
 type Deployment = DesiredState["deployment"];

@@ -4,7 +4,7 @@ import { formatProposeCommand } from "../../contracts/proposal.ts";
 import { optionsText } from "../governance/again.ts";
 import type { Address, Deployment } from "./deployment.ts";
 import type { Membership } from "./membership.ts";
-import type { Step } from "./plan.ts";
+import type { Step } from "./planTypes.ts";
 import type { SignerOptions } from "./signer.ts";
 
 type Governed = Pick<Deployment, "founder" | "contracts"> & { readonly contract: Address };

@@ -3,9 +3,8 @@
  * filled in variables and written every short form out. A key that has no equivalent here is refused by its name.
  */
 import { z } from "zod";
-import { capabilities } from "../../../node/src/services/deployments/spec.ts";
+import { capabilities, type deploymentSpec } from "../../../node/src/services/deployments/spec.ts";
 import { UsageError } from "../../lib/command.ts";
-import type { SpecInput } from "./wanted.ts";
 
 /** The fields of a deployment that a Compose file decides, besides its image and some of its policy. */
 export const composeFields: readonly string[] = [
@@ -261,3 +260,6 @@ function healthOf({ healthcheck = {} }: Service): NonNullable<SpecInput["health"
     ...(startMs !== undefined && { startMs }),
   };
 }
+
+/** The body of `POST /deploy`. The service knows the defaults. */
+export type SpecInput = z.input<typeof deploymentSpec>;

@@ -1,5 +1,5 @@
 /** Under Compose, a service's name is a host's name for the others. Among deployments it is not, and `run` says so. */
-import type { SpecInput } from "./wanted.ts";
+import type { SpecInput } from "./composeFile.ts";
 
 type Service = {
   readonly name: string;

@@ -19,7 +19,7 @@ import { failed, ok, type StepTaken } from "../receipts/certificate.ts";
 import { verifyProof } from "../receipts/proof.ts";
 import type { SavedRoster } from "../receipts/roster.ts";
 import type { ClusterOnChain } from "../verify/contract.ts";
-import type { Standards } from "../verify/evidence.ts";
+import type { Standards } from "../verify/evidenceTypes.ts";
 import { expectVouched } from "../verify/vouched.ts";
 import { memberName } from "./memberName.ts";
 import type { Cluster } from "./open.ts";

@@ -12,11 +12,12 @@ import {
   over,
 } from "../../../node/src/services/deployments/spec.ts";
 import { UsageError } from "../../lib/command.ts";
+import type { SpecInput } from "./composeFile.ts";
 import { composeFields } from "./composeFile.ts";
 import { differences } from "./diff.ts";
 import type { Cluster } from "./open.ts";
 import { deploymentOf } from "./wait.ts";
-import type { SpecInput, Wanted } from "./wanted.ts";
+import type { Wanted } from "./wanted.ts";
 
 /**
  * Returns the request with its secrets sealed.

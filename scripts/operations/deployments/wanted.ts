@@ -3,7 +3,6 @@
 import { buffer } from "node:stream/consumers";
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { z } from "zod";
-import type { deploymentSpec } from "../../../node/src/services/deployments/spec.ts";
 import { nameFor } from "../../../node/src/services/deployments/views.ts";
 import type { Env } from "../../../node/src/services/sealedEnv.ts";
 import { TextError, textOf } from "../../../node/src/textFile.ts";
@@ -12,10 +11,8 @@ import { UsageError } from "../../lib/command.ts";
 import { readGivenText } from "../../lib/givenFile.ts";
 import { readJson } from "../../lib/readJson.ts";
 import { shellWords } from "../../lib/shellWord.ts";
-import { deploymentsIn } from "./composeFile.ts";
+import { deploymentsIn, type SpecInput } from "./composeFile.ts";
 
-/** The body of `POST /deploy`. The service knows the defaults. */
-export type SpecInput = z.input<typeof deploymentSpec>;
 export type Wanted = {
   readonly name: string;
   readonly settings: SpecInput;

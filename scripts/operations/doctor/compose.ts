@@ -1,6 +1,6 @@
 /** Checks the cluster that `docker compose up` runs on this machine. */
 
-import { nodeName } from "../../local/node.ts";
+import { nodeName } from "../../target/addresses.ts";
 import type { ComposeCluster } from "../../target/cluster.ts";
 import { labels, type Parts, partsOf } from "../../target/docker/parts.ts";
 import { type Diagnosis, ill, orIll, well } from "./diagnosis.ts";

@@ -2,10 +2,10 @@
 import { type Endpoint, rpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { reasonOf } from "../../lib/failure.ts";
 import { isRunning } from "../../lib/identity.ts";
-import { recordOfRunning } from "../../local/control/client.ts";
-import { nodeName, nodeUrl, rpcUrlOf } from "../../local/node.ts";
+import { nodeName, nodeUrl, rpcUrlOf } from "../../target/addresses.ts";
 import type { Layout } from "../../target/layout.ts";
 import type { ClusterRecord } from "../../target/record.ts";
+import { recordOfRunning } from "../../target/runningCluster.ts";
 import { openContract } from "../verify/contract.ts";
 import { type Diagnosis, ill, orIll, well } from "./diagnosis.ts";
 import { lookAtEngine } from "./machine.ts";

@@ -4,7 +4,6 @@
  */
 import { existsSync } from "node:fs";
 import { type Config, readConfig } from "../../../node/src/config/config.ts";
-import type { DoctorOptions } from "../../commands/doctor/cli.ts";
 import { UsageError } from "../../lib/command.ts";
 import type { ComposeCluster } from "../../target/cluster.ts";
 import { findComposeCluster } from "../../target/find.ts";
@@ -62,3 +61,14 @@ function configOf(environment: Environment, place: string): Config {
   if (read.ok) return read.config;
   throw new UsageError([`${place} cannot be used`, ...read.problems].join("\nerror: "));
 }
+
+export type DoctorOptions = {
+  readonly dir: string;
+  readonly dataDir: string;
+  /** The option that says which cluster is meant; null: none does. */
+  readonly named: "dir" | "dataDir" | null;
+  /** Whether to wait until changes on the chain are final. */
+  readonly wait: boolean;
+  /** Seconds. */
+  readonly timeout: number;
+};

@@ -1,13 +1,12 @@
 /** Takes part in votes. The ways to sign are those of `deploy`. */
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
-import type { Act, Signing } from "../../commands/governance/cli.ts";
 import { developer } from "../../contracts/deploymentBook.ts";
 import { findDevelopmentGovernance, readGovernanceAddresses } from "../../contracts/governance.ts";
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
 import { viemAt } from "../../lib/viem.ts";
 import { findChain, findLocalCluster } from "../../target/find.ts";
 import { confirmAndSend } from "../deploy/confirmAndSend.ts";
-import type { Step } from "../deploy/plan.ts";
+import type { Step } from "../deploy/planTypes.ts";
 import { openSigner, type Signer, type SignerOptions } from "../deploy/signer.ts";
 import type { Place } from "../jobs/open.ts";
 import { optionsText } from "./again.ts";
@@ -17,6 +16,7 @@ import { carryThrough } from "./carry.ts";
 import { idBy, phaseOf } from "./proposals.ts";
 import { proposing } from "./propose.ts";
 import { stakeSteps } from "./stakes.ts";
+import type { Act, Signing } from "./tasks.ts";
 import { carrying, readyIn, voteTimes, voting } from "./votes.ts";
 
 type Wanted = {

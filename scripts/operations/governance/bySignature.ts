@@ -18,19 +18,19 @@ import {
   signerOfHash,
   standardSignature,
 } from "../../../node/src/walletSignature.ts";
-import { type Side, sides } from "../../commands/governance/cli.ts";
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
 import { readGivenText } from "../../lib/givenFile.ts";
 import { readJson } from "../../lib/readJson.ts";
 import { complain } from "../../lib/terminal.ts";
 import { viemAt } from "../../lib/viem.ts";
 import { address } from "../deploy/deployment.ts";
-import type { Step } from "../deploy/plan.ts";
+import type { Step } from "../deploy/planTypes.ts";
 import { hasCode } from "../deploy/sendSteps.ts";
 import type { Signer } from "../deploy/signer.ts";
 import { ask, chainTime, type Governed } from "./ask.ts";
 import { startOf } from "./proposals.ts";
 import { stepOf } from "./stakes.ts";
+import { type Side, sides } from "./tasks.ts";
 import { voting } from "./votes.ts";
 
 const functions = {
@@ -40,6 +40,7 @@ const functions = {
   permitNonce: AbiFunction.fromAbi(clusterTokenAbi, "nonces"),
   stakeWithPermit: AbiFunction.fromAbi(clusterStakingAbi, "stakeWithPermit"),
 };
+
 /** Gas limits of whole transactions. */
 const gas = { cast: 220_000n, stake: 330_000n };
 const permitSeconds = 3_600n;

@@ -2,7 +2,7 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { exitCodes, type Result } from "../../lib/command.ts";
 import { mention } from "../../lib/terminal.ts";
-import type { Step } from "../deploy/plan.ts";
+import type { Step } from "../deploy/planTypes.ts";
 import { type Governed, lengthText } from "./ask.ts";
 import type { Phase } from "./phases.ts";
 import { phaseOf } from "./proposals.ts";

@@ -5,7 +5,6 @@ import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { eventsByTopic } from "../../../node/src/services/events/abi.ts";
 import type { events } from "../../../node/src/services/events/index.ts";
 import type { Domain } from "../../../node/src/services/typedCall.ts";
-import type { Following } from "../../commands/governance/cli.ts";
 import { findDevelopmentGovernance, readGovernanceAddresses } from "../../contracts/governance.ts";
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
 import { mention } from "../../lib/terminal.ts";
@@ -18,6 +17,7 @@ import type { Place } from "../jobs/open.ts";
 import { domainAt } from "../worker/market.ts";
 import { isOfEarlierRelease } from "./ask.ts";
 import { bookSource, type Source, sourceOf, sources } from "./sources.ts";
+import type { Following } from "./tasks.ts";
 
 const callMsMax = 30_000;
 /** Members forget the events of the last contracts before they follow others. */

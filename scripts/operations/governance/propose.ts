@@ -9,17 +9,17 @@ import {
   clusterStakingAbi,
 } from "../../../node/src/chain/abi/governance.abi.ts";
 import { proposerMark } from "../../../node/src/services/governance/proposals.ts";
-import type { Proposing } from "../../commands/governance/cli.ts";
 import { UsageError } from "../../lib/command.ts";
 import { complain } from "../../lib/terminal.ts";
 import { viemAt } from "../../lib/viem.ts";
-import type { Step } from "../deploy/plan.ts";
+import type { Step } from "../deploy/planTypes.ts";
 import { describeTransactionError } from "../deploy/refusal.ts";
 import { hasCode } from "../deploy/sendSteps.ts";
 import { cast } from "../deploy/signer.ts";
 import { type Address, ask, chainTime, type Governed, tokensText } from "./ask.ts";
 import { type Call, startOf } from "./proposals.ts";
 import { faultIn } from "./rules.ts";
+import type { Proposing } from "./tasks.ts";
 
 /** Gas limits of the transaction, and in addition for each call. */
 const gas = { propose: 200_000n, call: 150_000n };

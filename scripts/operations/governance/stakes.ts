@@ -1,10 +1,9 @@
 /** Changes an account's stake. Everything that the contract would refuse is reported before anything is paid for. */
 import * as AbiFunction from "ox/AbiFunction";
 import { clusterStakingAbi, clusterTokenAbi } from "../../../node/src/chain/abi/governance.abi.ts";
-import type { Staking } from "../../commands/governance/cli.ts";
 import { UsageError } from "../../lib/command.ts";
 import { complain } from "../../lib/terminal.ts";
-import type { Step } from "../deploy/plan.ts";
+import type { Step } from "../deploy/planTypes.ts";
 import { etherText } from "../deploy/report.ts";
 import {
   type Address,
@@ -15,6 +14,7 @@ import {
   lengthText,
   tokensText,
 } from "./ask.ts";
+import type { Staking } from "./tasks.ts";
 
 /** Gas limits of whole transactions. */
 const gas = {

@@ -1,11 +1,11 @@
 /** Votes on a proposal, and carries out one that has passed. */
 import * as AbiFunction from "ox/AbiFunction";
 import { clusterGovernorAbi } from "../../../node/src/chain/abi/governance.abi.ts";
-import { type Side, sides } from "../../commands/governance/cli.ts";
-import type { Step } from "../deploy/plan.ts";
+import type { Step } from "../deploy/planTypes.ts";
 import { type Address, ask, chainTime, type Governed, lengthText } from "./ask.ts";
 import { phaseOf, proposalBy, startOf } from "./proposals.ts";
 import { stepOf } from "./stakes.ts";
+import { type Side, sides } from "./tasks.ts";
 
 /** Gas limits of whole transactions. */
 const gas = { vote: 170_000n, carry: 200_000n };

@@ -6,7 +6,6 @@ import { viewCalls } from "../../../node/src/chain/contract/viewCalls.ts";
 import { readWorkloads, workloadsContract } from "../../../node/src/chain/contract/workloads.ts";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import type { WorkloadRole } from "../../../node/src/runtime/ports.ts";
-import type { Place } from "../../commands/move/cli.ts";
 import { UsageError } from "../../lib/command.ts";
 import { reasonOf } from "../../lib/failure.ts";
 import { patientEndpoint } from "../../lib/patientEndpoint.ts";
@@ -150,3 +149,12 @@ async function call<Answer>(url: string, path: string, init: RequestInit): Promi
     throw new Error(`${new URL(path, url)}: ${reasonOf(cause)}${hint}`, { cause: error });
   }
 }
+
+/** How to reach one of the two clusters. */
+export type Place = {
+  readonly url: string;
+  readonly rpcUrl: string;
+  readonly token: string | undefined;
+  /** The password of its user `root`. */
+  readonly password: string | undefined;
+};

@@ -1,7 +1,8 @@
 /** Lists the keys of a data directory. Values are read when they are needed, so they need not fit into memory. */
 import { noBytes, startingWith } from "../../../node/src/store/bytes.ts";
-import { type Keyspace, type Version, visitKeys } from "../../../node/src/store/keyspace.ts";
+import { type Keyspace, visitKeys } from "../../../node/src/store/keyspace.ts";
 import { StoredVersion } from "../../../node/src/store/storedValues.ts";
+import type { Version } from "../../../node/src/store/version.ts";
 import { complain } from "../../lib/terminal.ts";
 import type { Stored } from "./directory.ts";
 import { readValue } from "./directoryValues.ts";

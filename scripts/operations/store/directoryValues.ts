@@ -5,7 +5,7 @@
 import { FileReader } from "../../../node/src/storage/storeFiles/dataFile.ts";
 import type { Manifest } from "../../../node/src/storage/storeFiles/manifest.ts";
 import { isValueOf } from "../../../node/src/storage/storeFiles/valueReader.ts";
-import { findVersion, type Keyspace, type Version } from "../../../node/src/store/keyspace.ts";
+import { findVersion, type Keyspace } from "../../../node/src/store/keyspace.ts";
 import {
   fileBytesOf,
   StoredVersion,
@@ -13,6 +13,7 @@ import {
   type ValueReader,
   ValueUnavailableError,
 } from "../../../node/src/store/storedValues.ts";
+import type { Version } from "../../../node/src/store/version.ts";
 import { saltBytes } from "../../../node/src/store/writes.ts";
 
 /** A file of values that is only read, with blocking calls and without a cache. */

@@ -3,7 +3,7 @@ import type { Evidence } from "../../../node/src/tee/appraise.ts";
 import { check } from "../../../node/src/tee/check.ts";
 import { ageByChain } from "../../../node/src/tee/freshness.ts";
 import { statementChecks } from "../../../node/src/tee/statement.ts";
-import type { Presented, Standards } from "./evidence.ts";
+import type { Presented, Standards } from "./evidenceTypes.ts";
 import { type Finding, failed, findingOf, ok } from "./finding.ts";
 
 /** Half of the report data: the statement takes the first half, the nonce the second. */

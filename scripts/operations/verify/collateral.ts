@@ -15,7 +15,7 @@ import type { Certificate } from "../../../node/src/tee/quote/certificates.ts";
 import { nameOfModel } from "../../../node/src/tee/quote/pck.ts";
 import { QuoteError, unverifiable } from "../../../node/src/tee/quote/quote.ts";
 import { reasonOf } from "../../lib/failure.ts";
-import type { Standards } from "./evidence.ts";
+import type { Standards } from "./evidenceTypes.ts";
 
 export type SourceOptions = {
   /** Asked instead of the members; undefined: their collateral is used. */

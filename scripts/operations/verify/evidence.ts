@@ -6,20 +6,17 @@
  * wallet or this nonce.
  */
 import { hexToBytes } from "@noble/hashes/utils";
-import type { BootProof, ReadAdmission } from "../../../node/src/runtime/attestation.ts";
-import type { Block, MemberRecord } from "../../../node/src/runtime/ports.ts";
+import type { BootProof } from "../../../node/src/runtime/attestation.ts";
 import {
   admissionChecks,
   type Evidence,
   machineChecks,
-  type Policy,
   platformChecks,
   type Reference,
 } from "../../../node/src/tee/appraise.ts";
 import type { Check } from "../../../node/src/tee/check.ts";
-import type { Collateral } from "../../../node/src/tee/collateral/collateral.ts";
 import { readEventLog } from "../../../node/src/tee/eventLog.ts";
-import { type Certificate, nameOf } from "../../../node/src/tee/quote/certificates.ts";
+import { nameOf } from "../../../node/src/tee/quote/certificates.ts";
 import {
   chainCheck,
   expectPck,
@@ -30,37 +27,11 @@ import { parseQuote, QuoteError } from "../../../node/src/tee/quote/quote.ts";
 import type { TcbState } from "../../../node/src/tee/quote/tcbLevels.ts";
 import { evidenceOf } from "../../../node/src/tee/verifyBoot.ts";
 import { bindingFindings } from "./binding.ts";
+import type { Presented, Standards } from "./evidenceTypes.ts";
 import { type Finding, failed, findingOf, type Group, ok, skipped } from "./finding.ts";
-
-/** The standards by which a member's evidence is judged. */
-export type Standards = {
-  readonly cluster: { readonly chainId: number; readonly contract: string };
-  /** The newest block, as the verifier's endpoints show it. */
-  readonly head: Block;
-  readonly blockAt: (number: bigint) => Promise<Block | null>;
-  readonly readAdmission: ReadAdmission;
-  readonly root: Certificate;
-  readonly policy: Policy;
-  /** Lower-case hex; empty: any hash that the contract allows. */
-  readonly composeHashes: readonly string[];
-  /** Maximum time since a quote's block was up to date. */
-  readonly maxAgeMs: number;
-  /** The time at which certificates and collateral must be valid, in milliseconds since the Unix epoch. */
-  readonly nowMs: number;
-  /** @throws QuoteError quote.unverifiable if there is none for that platform */
-  readonly collateralFor: (pck: Pck) => Promise<Collateral>;
-};
 
 /** The standards for a quote over any text. */
 export type QuoteStandards = Omit<Standards, "cluster" | "head" | "blockAt" | "maxAgeMs">;
-
-export type Presented = {
-  /** The member's record in the contract. */
-  readonly member: Pick<MemberRecord, "id" | "instanceId">;
-  /** 32 bytes, hex: the value that the member was asked to put into its quote. */
-  readonly nonce: string;
-  readonly answer: unknown;
-};
 
 export type Appraised = {
   readonly findings: readonly Finding[];

@@ -5,17 +5,17 @@ import { type OsMeasurements, readOsMeasurements } from "../../../node/src/tee/o
 import { type Certificate, CertificateError } from "../../../node/src/tee/quote/certificates.ts";
 import { readRoot } from "../../../node/src/tee/quote/chainOfTrust.ts";
 import { intelRoot } from "../../../node/src/tee/quote/intelRoot.ts";
-import type { VerifyOptions } from "../../commands/verify/cli.ts";
 import { defaultDataDir } from "../../lib/arguments.ts";
 import { UsageError } from "../../lib/command.ts";
 import { reasonOf } from "../../lib/failure.ts";
-import { recordOfRunning } from "../../local/control/client.ts";
-import { nodeName, rpcUrlOf } from "../../local/node.ts";
+import { nodeName, rpcUrlOf } from "../../target/addresses.ts";
 import { findComposeCluster } from "../../target/find.ts";
 import { attestationRoot, layoutOf } from "../../target/layout.ts";
 import { host, nodePortsOf } from "../../target/ports.ts";
 import { type ClusterRecord, readRecord } from "../../target/record.ts";
+import { recordOfRunning } from "../../target/runningCluster.ts";
 import { lineTo, statusSchema } from "./node.ts";
+import type { VerifyOptions } from "./options.ts";
 
 export type Place = {
   readonly endpoints: readonly Endpoint[];

@@ -1,13 +1,13 @@
 /** Asks and examines, and repeats this while failures may come from a change in between. */
 import { setTimeout as pause } from "node:timers/promises";
 import { ChainError } from "../../../node/src/chain/errors.ts";
-import type { VerifyOptions } from "../../commands/verify/cli.ts";
 import { collateralSource } from "./collateral.ts";
 import { type ClusterOnChain, type Contract, openContract } from "./contract.ts";
-import type { Standards } from "./evidence.ts";
+import type { Standards } from "./evidenceTypes.ts";
 import { examine, type MemberVerdict, type Verdict } from "./examine.ts";
 import { type Gathered, gather } from "./gather.ts";
 import type { Word } from "./logRoot.ts";
+import type { VerifyOptions } from "./options.ts";
 import type { Place, Trust } from "./place.ts";
 
 const againMs = 500;

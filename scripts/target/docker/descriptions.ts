@@ -1,7 +1,7 @@
 /** Reads how containers were made, so that others like them can be made. */
 import { z } from "zod";
-import { type ContainerState, parseInspected } from "../../lab/containers/containers.ts";
 import { docker } from "./docker.ts";
+import { type ContainerState, parseInspected } from "./inspect.ts";
 
 export type Description = ContainerState & {
   readonly image: string;

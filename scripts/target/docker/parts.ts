@@ -1,7 +1,7 @@
 /** Finds the containers of a compose project that is a cluster, by compose's labels. */
 
 import { ChangeError } from "../../lib/failure.ts";
-import { nodeName } from "../../local/node.ts";
+import { nodeName } from "../addresses.ts";
 import { type Description, describeAll } from "./descriptions.ts";
 import { docker } from "./docker.ts";
 

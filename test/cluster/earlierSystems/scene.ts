@@ -14,8 +14,8 @@ import {
   followGovernance,
 } from "../../../scripts/commands/start/governance.ts";
 import { developer } from "../../../scripts/contracts/deploymentBook.ts";
+import type { Cluster } from "../../../scripts/local/clusterType.ts";
 import type { AdaptNode } from "../../../scripts/local/context.ts";
-import type { Cluster } from "../../../scripts/local/handle.ts";
 import { startCluster } from "../../../scripts/local/launch.ts";
 import { findBasePort } from "../../../scripts/target/ports.ts";
 import { type Anvil, startAnvil } from "../../support/anvil.ts";

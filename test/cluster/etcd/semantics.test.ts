@@ -7,7 +7,7 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import { main as store } from "../../../scripts/commands/store/main.ts";
 import { findEtcd, startEtcd } from "../../../scripts/lab/bench/etcd.ts";
 import type { Subject } from "../../../scripts/lab/bench/subject.ts";
-import type { Cluster } from "../../../scripts/local/handle.ts";
+import type { Cluster } from "../../../scripts/local/clusterType.ts";
 import { startCluster } from "../../../scripts/local/launch.ts";
 import { findBasePort } from "../../../scripts/target/ports.ts";
 import { leaderSeenBy } from "../../support/clients.ts";

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { expect } from "vitest";
 import type { viewOf } from "../../../node/src/services/deployments/views.ts";
-import type { Cluster } from "../../../scripts/local/handle.ts";
+import type { Cluster } from "../../../scripts/local/clusterType.ts";
 import { startCluster } from "../../../scripts/local/launch.ts";
 import { findBasePort, whileBuildingMs } from "../../../scripts/target/ports.ts";
 import { docker } from "../project.ts";

@@ -11,7 +11,7 @@ import { connect as connectTls } from "node:tls";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { httpLimits } from "../../../node/src/http/server.ts";
 import { createBootIdentity, tlsOptions } from "../../../node/src/transport/identity.ts";
-import type { Cluster } from "../../../scripts/local/handle.ts";
+import type { Cluster } from "../../../scripts/local/clusterType.ts";
 import { startCluster } from "../../../scripts/local/launch.ts";
 import { findBasePort, nodePortsOf } from "../../../scripts/target/ports.ts";
 import { type Counter, getJson, increment, startLoad } from "../../support/clients.ts";

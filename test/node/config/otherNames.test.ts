@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
-import { type Environment, readConfig, variableNames } from "../../../node/src/config/config.ts";
+import { readConfig, variableNames } from "../../../node/src/config/config.ts";
 import { otherNames } from "../../../node/src/config/otherNames.ts";
+import type { Environment } from "../../../node/src/config/values.ts";
 
 const required = {
   RPC_URLS: "https://a",

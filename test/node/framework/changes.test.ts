@@ -1,6 +1,6 @@
 /** Copies of tables elsewhere, made page by page while the tables change. */
 import { expect, test } from "vitest";
-import type { Reached } from "../../../node/src/framework/changes.ts";
+import type { Reached } from "../../../node/src/framework/changeTypes.ts";
 import { service, table, z } from "../../../node/src/framework/service.ts";
 import { inMemory } from "../../../node/src/testing/inMemory.ts";
 

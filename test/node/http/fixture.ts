@@ -9,8 +9,12 @@ import type { Signed } from "../../../node/src/runtime/proofs/proof.ts";
 import type { ProofFault } from "../../../node/src/runtime/proofs/proofs.ts";
 import type { Receipt } from "../../../node/src/runtime/proofs/receipt.ts";
 import type { ReceiptFault } from "../../../node/src/runtime/proofs/receipts.ts";
-import type { LiveReport } from "../../../node/src/runtime/report/live.ts";
-import type { Attestation, NodeStatus, Service } from "../../../node/src/runtime/service.ts";
+import type {
+  Attestation,
+  LiveReport,
+  NodeStatus,
+  Service,
+} from "../../../node/src/runtime/service.ts";
 import { aliases } from "../../../node/src/services/aliases.ts";
 import { services } from "../../../node/src/services/registry.ts";
 import { bytesOf } from "../../../node/src/store/bytes.ts";

@@ -5,7 +5,7 @@ import type { NoConfidence, Removal } from "../../../node/src/consensus/message.
 import { type MemberId, mandate, term } from "../../../node/src/consensus/state/ids.ts";
 import { type Calls, createCalls } from "../../../node/src/runtime/calls/calls.ts";
 import { peerEventsFor } from "../../../node/src/runtime/channels.ts";
-import type { MemberOptions } from "../../../node/src/runtime/member.ts";
+import type { MemberOptions } from "../../../node/src/runtime/memberTypes.ts";
 import type { Peers } from "../../../node/src/runtime/ports.ts";
 import type { Runner } from "../../../node/src/runtime/runner.ts";
 import { commandBytesMax } from "../../../node/src/stateMachine/limits.ts";

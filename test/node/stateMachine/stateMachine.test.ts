@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { term } from "../../../node/src/consensus/state/ids.ts";
 import { raiseRequest, withOwnKeys } from "../../../node/src/stateMachine/clusterVersion.ts";
 import { counterKey, countOf } from "../../../node/src/stateMachine/counter.ts";
-import type { Handler } from "../../../node/src/stateMachine/handlers.ts";
+import type { Handler } from "../../../node/src/stateMachine/handlerTypes.ts";
 import { encodeIncrement, encodeRequest } from "../../../node/src/stateMachine/request.ts";
 import {
   type CommandEntry,

@@ -2,7 +2,7 @@
 import { spawn } from "node:child_process";
 import { join } from "node:path";
 import { onTestFinished } from "vitest";
-import { projectRoot } from "../../../scripts/local/programs.ts";
+import { projectRoot } from "../../../scripts/lib/projectRoot.ts";
 import type { Running } from "../commands/start/command.ts";
 
 export const failureScripts = [

@@ -1,11 +1,8 @@
 /** How the starter carries out faults, on a fake cluster that only records calls. */
 import { expect, test } from "vitest";
-import {
-  clonedMark,
-  createFaults,
-  type Faults,
-  type Levers,
-} from "../../../scripts/local/control/faults.ts";
+import type { Faults } from "../../../scripts/local/clusterType.ts";
+import { clonedMark, createFaults } from "../../../scripts/local/control/faults.ts";
+import type { Levers } from "../../../scripts/local/control/injectors.ts";
 import { urlOf } from "../commands/fault/observations.ts";
 
 type Struck = Parameters<typeof createFaults>[0];

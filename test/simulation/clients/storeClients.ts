@@ -4,11 +4,11 @@
  */
 
 import { eventsFor } from "../../../node/src/http/etcd/watchEvents.ts";
+import type { EtcdCommand } from "../../../node/src/stateMachine/etcd/commandNames.ts";
 import { create, type Message } from "../../../node/src/stateMachine/etcd/message.ts";
 import type { Reading } from "../../../node/src/stateMachine/etcd/range.ts";
 import { everything } from "../../../node/src/stateMachine/etcd/rights.ts";
 import * as schema from "../../../node/src/stateMachine/etcd/schema.ts";
-import type { EtcdCommand } from "../../../node/src/stateMachine/etcd/storeHandlers.ts";
 import { readingHands, txn } from "../../../node/src/stateMachine/etcd/txn.ts";
 import { decode, encode } from "../../../node/src/stateMachine/etcd/wire.ts";
 import { encodeRequest } from "../../../node/src/stateMachine/request.ts";
@@ -139,6 +139,7 @@ type LeaseCall = {
   readonly id: bigint;
   readonly ttl: number;
 };
+
 /** Seconds left for the lease; 0 if it is gone. */
 type Ttl = number;
 

@@ -1,6 +1,6 @@
 /** Damage to the files on a machine's disk. */
 import { letterAt } from "../names.ts";
-import type { Machine } from "./cluster/cluster.ts";
+import type { Machine } from "./cluster/machine.ts";
 import type { File } from "./system/disk.ts";
 import { note, random } from "./system/scheduler.ts";
 

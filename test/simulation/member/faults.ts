@@ -3,7 +3,8 @@ import { newestVersion } from "../../../node/src/stateMachine/clusterVersion.ts"
 import { letterAt, memberAt } from "../names.ts";
 import type { Clients } from "./clients/client.ts";
 import { pollRestarted } from "./clients/workloads.ts";
-import type { Cluster, Machine } from "./cluster/cluster.ts";
+import type { Cluster } from "./cluster/cluster.ts";
+import type { Machine } from "./cluster/machine.ts";
 import { damageValues, deleteStoreFiles, flipIndexBit, flipJournalBit } from "./damage.ts";
 import { note, nowMs, outside, post, random, sleep } from "./system/scheduler.ts";
 

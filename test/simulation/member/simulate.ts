@@ -20,7 +20,8 @@ import {
   listWhileCompacting,
   type Workload,
 } from "./clients/workloads.ts";
-import { type Machine, startCluster } from "./cluster/cluster.ts";
+import { startCluster } from "./cluster/cluster.ts";
+import type { Machine } from "./cluster/machine.ts";
 import { takeCovered } from "./coverage.ts";
 import { requireEventually } from "./eventually.ts";
 import { causeFaults, restartIfDamageIsUnseen, upgrade } from "./faults.ts";

@@ -1,6 +1,6 @@
 /** Describes a failure: what broke, how to reproduce it, and what led to it. */
 import { describeFault } from "../faults/faults.ts";
-import type { Scenario } from "../scenario.ts";
+import type { Scenario } from "../scenarioType.ts";
 import { shrink } from "./shrink.ts";
 
 const linesMax = 200;

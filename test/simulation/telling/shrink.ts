@@ -1,5 +1,5 @@
 /** Makes a failing scenario smaller: removes faults while the same invariant still breaks. */
-import type { Scenario } from "../scenario.ts";
+import type { Scenario } from "../scenarioType.ts";
 import { type Outcome, simulate } from "../simulate.ts";
 
 export type Shrunk = {

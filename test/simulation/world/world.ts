@@ -10,7 +10,7 @@ import { createOracle, type Oracle } from "../oracle/invariants.ts";
 import { Violation } from "../oracle/violation.ts";
 import type { Process } from "../process/process.ts";
 import { createQueue, type Queue } from "../queue.ts";
-import type { Scenario } from "../scenario.ts";
+import type { Scenario } from "../scenarioType.ts";
 import { createTrace, type Trace } from "../telling/trace.ts";
 import { type Chain, createChain } from "./chain.ts";
 import { createHost, type Host } from "./host.ts";

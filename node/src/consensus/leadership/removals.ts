@@ -10,16 +10,17 @@ import type { ContractView } from "../state/contractView.ts";
 import type { Boot, MemberId } from "../state/ids.ts";
 import { validBoot } from "../state/membership.ts";
 import { isQuorumOfEach } from "../state/quorum.ts";
-import { emit, type Leading, leadingOf, type Replica, type Step, stay } from "../state/replica.ts";
+import {
+  type Consent,
+  emit,
+  type Leading,
+  leadingOf,
+  type Replica,
+  type Step,
+  stay,
+} from "../state/replica.ts";
 import { memberOf } from "../state/roster.ts";
 import { voteEvery, voteLasts } from "./noConfidence.ts";
-
-/** A member's signature for the removal of another, as the leader last received it. */
-export type Consent = {
-  readonly by: MemberId;
-  readonly message: Removal;
-  readonly heardAwakeMs: number;
-};
 
 /**
  * Deadlines are rounded, so that signatures made separately form one certificate. Only clocks that differ by minutes

@@ -9,16 +9,7 @@ import { measureKeyValues } from "../../stateMachine/etcd/keyValues.ts";
 import { largeAnswerBytes } from "../../stateMachine/etcd/range.ts";
 import type { RangeResponse } from "../../stateMachine/etcd/schema.ts";
 import { type CallSignal, nodeSignalOf } from "./callSignal.ts";
-import type { Call } from "./context.ts";
-
-/** The client, as the answer room needs it. */
-export type Taker = {
-  /** Changes whenever the client takes some of its answer. null if there is nothing to take yet. */
-  progress(): number | null;
-  cut(): void;
-  /** @param leave to be called once the client has taken everything, or is gone */
-  onOver(leave: () => void): void;
-};
+import type { Call, Taker } from "./context.ts";
 
 export type AnswerRoom = {
   /** @returns null if there is room now. @throws by its promise: EtcdError noAnswerRoom */

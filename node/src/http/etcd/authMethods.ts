@@ -1,5 +1,6 @@
 /** etcd's calls about users, roles and permissions. */
 
+import type { EtcdCommand } from "../../stateMachine/etcd/commandNames.ts";
 import { EtcdError } from "../../stateMachine/etcd/errors.ts";
 import type { Message } from "../../stateMachine/etcd/message.ts";
 import {
@@ -13,7 +14,6 @@ import {
   userPrefix,
 } from "../../stateMachine/etcd/rights.ts";
 import * as schema from "../../stateMachine/etcd/schema.ts";
-import type { EtcdCommand } from "../../stateMachine/etcd/storeHandlers.ts";
 import { type Bytes, startingWith } from "../../store/bytes.ts";
 import { visitKeys } from "../../store/keyspace.ts";
 import type { Moment, Store } from "../../store/store.ts";

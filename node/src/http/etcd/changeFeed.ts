@@ -7,9 +7,10 @@
 import { clientWork } from "../../runtime/lib/clientWork.ts";
 import type { StoreAccess } from "../../runtime/service.ts";
 import type { Interval } from "../../store/bytes.ts";
-import { changesAfter, isKept, type Keyspace, type Version } from "../../store/keyspace.ts";
+import { changesAfter, isKept, type Keyspace } from "../../store/keyspace.ts";
 import type { Steps } from "../../store/steps.ts";
 import type { Moment, Store } from "../../store/store.ts";
+import type { Version } from "../../store/version.ts";
 import { addItem, emptyIndex, itemsAt, removeItem } from "./intervalIndex.ts";
 
 export type ChangeReader = {

@@ -10,7 +10,7 @@ import { message, oneOf, text, type ValueOf } from "../../stateMachine/etcd/mess
 import { nodeSignalOf } from "./callSignal.ts";
 import type { Call } from "./context.ts";
 import type { Method } from "./method.ts";
-import type { Answers, Conversation } from "./streams.ts";
+import type { Answers, Conversation } from "./streamTypes.ts";
 
 export const healthRequest = message({ service: text(1) });
 export const healthResponse = message({

@@ -3,7 +3,7 @@ import type { ServerResponse } from "node:http";
 import { clientWork } from "../../runtime/lib/clientWork.ts";
 import type { Message } from "../../stateMachine/etcd/message.ts";
 import type { Steps } from "../../store/steps.ts";
-import type { Taker } from "./answerRoom.ts";
+import type { Taker } from "./context.ts";
 import { jsonPieces } from "./json.ts";
 import { type ReadAhead, startReadAhead } from "./readAhead.ts";
 

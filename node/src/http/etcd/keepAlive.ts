@@ -10,7 +10,7 @@ import { versionAt } from "../../store/keyspace.ts";
 import { nodeSignalOf } from "./callSignal.ts";
 import { type Call, callMsMax, headerOf, withLeader } from "./context.ts";
 import { command } from "./method.ts";
-import type { Answers, Conversation } from "./streams.ts";
+import type { Answers, Conversation } from "./streamTypes.ts";
 
 type Request = ValueOf<typeof leaseKeepAliveRequest>;
 type Response = ValueOf<typeof leaseKeepAliveResponse>;

@@ -10,11 +10,12 @@ import {
   watchRequest,
 } from "../../stateMachine/etcd/schema.ts";
 import { type Bytes, bytesOf } from "../../store/bytes.ts";
-import { type Version, visitInSteps } from "../../store/keyspace.ts";
+import { visitInSteps } from "../../store/keyspace.ts";
 import { sortSteps } from "../../store/steps.ts";
+import type { Version } from "../../store/version.ts";
 import { type Call, headerOf, readInSteps } from "./context.ts";
 import { queueOf } from "./queue.ts";
-import type { Answers, Conversation } from "./streams.ts";
+import type { Answers, Conversation } from "./streamTypes.ts";
 import { watch } from "./watch.ts";
 
 type Request = ValueOf<typeof leaderRequest>;

@@ -1,8 +1,9 @@
 /** Keeps the answers of a streaming call in order, while a long one among them takes its time. */
-import { createAnswerRoom, type Taker } from "./answerRoom.ts";
+import { createAnswerRoom } from "./answerRoom.ts";
 import type { CallSignal } from "./callSignal.ts";
+import type { Taker } from "./context.ts";
 import { type Lag, sendBacklog } from "./sendBacklog.ts";
-import type { Answers } from "./streams.ts";
+import type { Answers } from "./streamTypes.ts";
 
 export type Transport = Pick<Answers<unknown>, "send"> &
   Omit<Lag, "bytes"> &

@@ -8,9 +8,10 @@ import { EtcdError, type EtcdErrorName } from "../../stateMachine/etcd/errors.ts
 import { create } from "../../stateMachine/etcd/message.ts";
 import * as schema from "../../stateMachine/etcd/schema.ts";
 import { type Bytes, bytesOf, type Interval, only, startingWith } from "../../store/bytes.ts";
-import { type Keyspace, type Version, versionAt, visitInSteps } from "../../store/keyspace.ts";
+import { type Keyspace, versionAt, visitInSteps } from "../../store/keyspace.ts";
 import type { Steps } from "../../store/steps.ts";
 import { type Moment, whileKept } from "../../store/store.ts";
+import type { Version } from "../../store/version.ts";
 import type { Call } from "./context.ts";
 import { grantLease, transact } from "./methods.ts";
 import { nextChange, type ReadKeys } from "./nextChange.ts";

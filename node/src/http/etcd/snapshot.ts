@@ -13,7 +13,7 @@ import { type Steps, waitFor } from "../../store/steps.ts";
 import { nodeSignalOf } from "./callSignal.ts";
 import { type Call, headerOf } from "./context.ts";
 import { asRoot } from "./methods.ts";
-import type { Answers, Conversation } from "./streams.ts";
+import type { Answers, Conversation } from "./streamTypes.ts";
 
 const sectorBytes = 512;
 const pieceBytes = 65_536;

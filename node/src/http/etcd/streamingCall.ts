@@ -5,7 +5,6 @@ import { listen, pause, reset, resume, type Stream, waitingBytesOf } from "../ht
 import { canceled, countCall } from "./callMetrics.ts";
 import { LazySignal } from "./callSignal.ts";
 import { type Failure, failureOf } from "./context.ts";
-import type { Admitted, GrpcOptions, OpenedCall } from "./grpc.ts";
 import {
   countReceived,
   type LongMessage,
@@ -14,6 +13,7 @@ import {
   sendLong,
   sendMessage,
 } from "./grpcReply.ts";
+import type { Admitted, GrpcOptions, OpenedCall } from "./grpcTypes.ts";
 import { createMessageReader } from "./messages.ts";
 import { createOutbox } from "./outbox.ts";
 import { sendBacklog } from "./sendBacklog.ts";

@@ -12,11 +12,10 @@ import {
   type Stream,
   waitingBytesOf,
 } from "../http2/stream.ts";
-import type { Taker } from "./answerRoom.ts";
 import { canceled, countCall } from "./callMetrics.ts";
 import { LazySignal } from "./callSignal.ts";
+import type { Taker } from "./context.ts";
 import { type Call, failureOf } from "./context.ts";
-import type { Admitted, GrpcOptions } from "./grpc.ts";
 import {
   countReceived,
   type Line,
@@ -26,6 +25,7 @@ import {
   replyOnce,
   sendLong,
 } from "./grpcReply.ts";
+import type { Admitted, GrpcOptions } from "./grpcTypes.ts";
 import { createMessageReader, isOneMessage, type Reader } from "./messages.ts";
 import type { Method } from "./method.ts";
 import { sendBacklog } from "./sendBacklog.ts";

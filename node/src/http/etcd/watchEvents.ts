@@ -4,14 +4,9 @@ import { keyValueOf } from "../../stateMachine/etcd/keyValues.ts";
 import { create } from "../../stateMachine/etcd/message.ts";
 import { type Event, event, type WatchCreateRequest } from "../../stateMachine/etcd/schema.ts";
 import { type Bytes, type Interval, isWithin } from "../../store/bytes.ts";
-import {
-  changesAfter,
-  isKept,
-  type Keyspace,
-  type Version,
-  versionAt,
-} from "../../store/keyspace.ts";
+import { changesAfter, isKept, type Keyspace, versionAt } from "../../store/keyspace.ts";
 import type { Steps } from "../../store/steps.ts";
+import type { Version } from "../../store/version.ts";
 import { sizeOf } from "./fragments.ts";
 
 /** Most events in one response; the rest follows in the next. A revision is never split. */

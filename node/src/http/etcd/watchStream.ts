@@ -8,7 +8,7 @@ import {
 import type { Moment, Store } from "../../store/store.ts";
 import type { ChangeFeed, ChangeReader } from "./changeFeed.ts";
 import { type Call, headerOf } from "./context.ts";
-import type { Answers } from "./streams.ts";
+import type { Answers } from "./streamTypes.ts";
 import { areCurrent, readRights, type WatchRights, whyForbidden } from "./watchRights.ts";
 
 export type Watch = ChangeReader & {

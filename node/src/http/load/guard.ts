@@ -2,8 +2,7 @@
 import { ClusterError } from "../../errors.ts";
 import { overloaded } from "../../runtime/calls/calls.ts";
 import { createCommandBudget } from "../../runtime/calls/commandBudget.ts";
-import type { Room } from "../../runtime/report/live.ts";
-import type { Service } from "../../runtime/service.ts";
+import type { Room, Service } from "../../runtime/service.ts";
 import {
   type ConcurrencyBounds,
   type ConcurrencyLimit,

@@ -1,7 +1,6 @@
 /** Describes aliases for OpenAPI: what the routes behind them take, by the clients' names. */
 import type { Alias, Meaning } from "../../framework/alias.ts";
 import { jsonType } from "../message/answer.ts";
-import type { Json, Taken } from "./openapi.ts";
 
 type Schema = Json & { readonly properties?: Json; readonly required?: readonly string[] };
 
@@ -82,3 +81,13 @@ function schemaIn({ body }: Taken): Schema {
 function bodyOf(schema: Json, required: boolean): NonNullable<Taken["body"]> {
   return { required, content: { [jsonType]: { schema } } };
 }
+
+export type Json = Readonly<Record<string, unknown>>;
+export type Taken = {
+  readonly parameters: readonly (Json & { readonly name: string; readonly schema: Json })[];
+  readonly body: {
+    readonly required?: boolean;
+    readonly content: Readonly<Record<string, { readonly schema?: Json }>>;
+  } | null;
+  readonly answers: Json;
+};

@@ -11,8 +11,7 @@ import type { Duplex } from "node:stream";
 import { type WebSocket, WebSocketServer } from "ws";
 import { printable } from "../../runtime/lib/printable.ts";
 import type { Count } from "../../runtime/ports.ts";
-import type { LiveReport } from "../../runtime/report/live.ts";
-import type { Service } from "../../runtime/service.ts";
+import type { LiveReport, Service } from "../../runtime/service.ts";
 import { networkOfClient } from "../clientAddress.ts";
 
 export const livePath = "/ws/metrics";

@@ -10,7 +10,7 @@ import { changes } from "../../framework/rights.ts";
 import { keyOf } from "../../framework/tables.ts";
 import { jsonType } from "../message/answer.ts";
 import { problemType } from "../message/problem.ts";
-import { takenByAlias } from "./aliasDocs.ts";
+import { type Json, type Taken, takenByAlias } from "./aliasDocs.ts";
 import { levels } from "./calls.ts";
 
 /** The description of a route. */
@@ -32,8 +32,6 @@ export type Described = {
 };
 
 type Texts = Readonly<Record<string, string>>;
-export type Json = Readonly<Record<string, unknown>>;
-
 export function describeApi(routes: readonly Described[], version: string): Json {
   const byPath = Map.groupBy(routes, ({ path }) => path);
   const paths = [...byPath].map(([path, methods]) => {
@@ -148,15 +146,6 @@ function routeOf(routes: readonly Described[], to: string): Described {
   // The node may run without the service that the alias stands for.
   return found ?? { method: "", path: "", about: "" };
 }
-
-export type Taken = {
-  readonly parameters: readonly (Json & { readonly name: string; readonly schema: Json })[];
-  readonly body: {
-    readonly required?: boolean;
-    readonly content: Readonly<Record<string, { readonly schema?: Json }>>;
-  } | null;
-  readonly answers: Json;
-};
 
 function takenBy(route: Described): Taken {
   const { declared } = route;

@@ -6,19 +6,11 @@
  * committed when it began. So the age counts from the start of the last such read, and the member makes one of its own
  * when clients make none.
  */
+
 import type { Replica } from "../../consensus/state/replica.ts";
-import type { Member } from "../member.ts";
+import type { Member, StateAge } from "../memberTypes.ts";
 import type { ReadIndex } from "./calls.ts";
 import { hasConfirmedLeader, leads, reachableLeader } from "./leading.ts";
-
-export type StateAge = {
-  /** In milliseconds. Only valid for a boot that has caught up. */
-  ageMs(): number;
-  /** Call this when a linearizable read that began at `sinceMs` may be answered. */
-  confirm(sinceMs: number): void;
-  /** Call this several times a second. */
-  sweep(): void;
-};
 
 export type StateAgeOptions = {
   readonly replica: () => Replica;

@@ -6,7 +6,7 @@
  */
 import { z } from "zod";
 import { validBoot } from "../../consensus/state/membership.ts";
-import type { Member } from "../member.ts";
+import type { Member } from "../memberTypes.ts";
 import type { Log } from "../ports.ts";
 import type { ClusterClock } from "./clusterClock.ts";
 

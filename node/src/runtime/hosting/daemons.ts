@@ -3,7 +3,7 @@ import { reasonOf } from "../../errors.ts";
 import type { AnyService } from "../../framework/anyService.ts";
 import { retry } from "../lib/retry.ts";
 import type { Log } from "../ports.ts";
-import type { AtMember } from "./atMember.ts";
+import type { AtMember } from "./memberServices.ts";
 import { atWorkFor } from "./serviceHost.ts";
 
 export type DaemonsOptions = {

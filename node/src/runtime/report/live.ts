@@ -1,58 +1,12 @@
 /** The console's data, requested once a second: what this node is, sees and does. */
+
 import { entryAt } from "../../consensus/state/log.ts";
 import type { Replica } from "../../consensus/state/replica.ts";
-import type { MandateBegun } from "../contract/mandates.ts";
 import type { NodeState } from "../nodeState.ts";
 import type { ChainView } from "../ports.ts";
-import type { Health, MemberStatus, NodeStatus, PeerLink } from "../service.ts";
-import type { ElectionEvent } from "./electionLog.ts";
+import type { ContractSaid, LiveReport, PeerLink, Unanchored } from "../service.ts";
 import { memberStatuses, peerStatuses } from "./memberReport.ts";
 import { healthOf, statusOf } from "./report.ts";
-
-/** The number of calls of one kind in progress on this node, and the maximum. */
-export type Room = { readonly underWay: number; readonly allowed: number };
-export type CallsUnderWay = { readonly writes: Room; readonly reads: Room };
-
-export type LiveReport = {
-  /** When the report was made: milliseconds since the Unix epoch, by this node's clock. */
-  readonly timeMs: number;
-  readonly status: NodeStatus;
-  readonly health: Health;
-  /** As this node sees them; null if not known yet. */
-  readonly members: readonly MemberStatus[] | null;
-  /** Its channels to the others; null if not known yet. */
-  readonly peers: readonly PeerLink[] | null;
-  /** The contract's own view, which may differ from what the nodes do; null if it has not been read yet. */
-  readonly contract: ContractSaid | null;
-  /** The latest known mandates, newest first. */
-  readonly mandates: readonly MandateBegun[];
-  /** This member's latest log lines about elections and members, oldest first. */
-  readonly electionEvents: readonly ElectionEvent[];
-  /** Commands committed per second, over about the last second; null for the first report. */
-  readonly writesPerSecond: number | null;
-  /** How much all hosts together could roll back; null if not known yet. */
-  readonly unanchored: Unanchored | null;
-  /** Delay of the event loop, 99th percentile of the last 15 to 30 s; null if not measured yet. */
-  readonly loopDelayMs: number | null;
-  /** Clients' calls; null if there is no limit and nobody counts them. */
-  readonly calls: CallsUnderWay | null;
-};
-
-/** The contract's view, with members given by their slots. */
-export type ContractSaid = {
-  readonly leader: number | null;
-  readonly departing: readonly number[];
-  readonly revoked: readonly number[];
-  /** The mandate is CONFIRMATIONS blocks deep. */
-  readonly confirmed: boolean;
-};
-
-/** Committed entries after the newest anchor, or all of them if there is none. */
-export type Unanchored = {
-  readonly entries: number;
-  /** The age of the first of them; null if it is older than the log. */
-  readonly ageMs: number | null;
-};
 
 type Absent = {
   [Name in keyof LiveReport]: null extends LiveReport[Name] ? Name : never;

@@ -23,8 +23,9 @@ import {
   writeText,
   writtenSoFar,
 } from "../../store/codec.ts";
-import { findVersion, type Keyspace, type Version } from "../../store/keyspace.ts";
+import { findVersion, type Keyspace } from "../../store/keyspace.ts";
 import { StoredVersion } from "../../store/storedValues.ts";
+import type { Version } from "../../store/version.ts";
 import type { Peers } from "../ports.ts";
 import type { FetchPiece, FetchValues, StoreFiles } from "./storeFiles.ts";
 

@@ -9,6 +9,7 @@
  */
 
 import type { Term } from "../../consensus/state/ids.ts";
+import type { EtcdCommand } from "../../stateMachine/etcd/commandNames.ts";
 import { EtcdError } from "../../stateMachine/etcd/errors.ts";
 import { leaseBytesOf } from "../../stateMachine/etcd/keyValues.ts";
 import {
@@ -20,7 +21,6 @@ import { listFewKeysOn, recordKeyOf } from "../../stateMachine/etcd/leases.ts";
 import { create } from "../../stateMachine/etcd/message.ts";
 import { type Lookup, rightsOf } from "../../stateMachine/etcd/rights.ts";
 import * as schema from "../../stateMachine/etcd/schema.ts";
-import type { EtcdCommand } from "../../stateMachine/etcd/storeHandlers.ts";
 import { decode, encodeText, MalformedError } from "../../stateMachine/etcd/wire.ts";
 import type { Request } from "../../stateMachine/request.ts";
 import { type Bytes, only } from "../../store/bytes.ts";

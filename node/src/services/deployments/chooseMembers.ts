@@ -1,6 +1,7 @@
 /** Chooses the members on which new replicas start. It changes nothing. */
 import type { Rows } from "../../framework/tables.ts";
-import { type Job, plan, reasonFor, type Worker } from "../jobs/plan.ts";
+import type { Job, Worker } from "../jobs/plan/types.ts";
+import { plan, reasonFor } from "../jobs/plan.ts";
 import { strategyFor, type WithStrategies } from "../jobs/strategy.ts";
 import { type Question, roomAt, type Verdict } from "./sealedRoom.ts";
 import { lostMs, silentMsOf } from "./silence.ts";
@@ -22,6 +23,7 @@ export type Placing = WithStrategies & {
   readonly volumes: Rows<Volume>;
   readonly cluster: { readonly members: readonly string[]; readonly departing: readonly string[] };
 };
+
 /** `placement` says why this member was chosen. */
 export type Start = { readonly member: string; readonly placement: string };
 type Placed = {

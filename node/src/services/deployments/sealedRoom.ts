@@ -2,9 +2,11 @@
  * Whether members with sealed capacity have room. Used capacity is subtracted from the published amounts in public. An
  * effect compares the rest inside an enclave, and the state only gets yes or no.
  */
+
 import { z } from "../../framework/service.ts";
 import type { Rows } from "../../framework/tables.ts";
-import { open, publicKeyOf, sealAmount, sealedAmount, subtract } from "./sealedCapacity.ts";
+import { sealedCapacity, type verdict } from "./sealedCapacity/schema.ts";
+import { open, publicKeyOf, sealAmount, subtract } from "./sealedCapacity.ts";
 import type { Capacity, Member, Replica } from "./tables.ts";
 
 /** The name of the secret to which they are sealed. */
@@ -12,7 +14,6 @@ export const capacityKey = "capacity";
 
 const hundredths = (cpu: number): number => Math.round(cpu * 100);
 
-export const sealedCapacity = z.object({ cpu: sealedAmount, memoryMb: sealedAmount });
 type Sealed = z.output<typeof sealedCapacity>;
 
 /** @param secret 32 bytes, hex, the same at every member @param capacity in whole MB */
@@ -21,8 +22,6 @@ export function sealCapacity(secret: string, { cpu, memoryMb }: Capacity): Seale
   return { cpu: sealAmount(key, hundredths(cpu)), memoryMb: sealAmount(key, memoryMb) };
 }
 
-/** `hasRoom` is null until it is known. */
-export const verdict = z.object({ left: sealedCapacity, hasRoom: z.boolean().nullable() });
 export type Verdict = z.output<typeof verdict>;
 
 const question = z.object({

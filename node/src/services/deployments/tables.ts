@@ -1,4 +1,5 @@
 /** The members' shared state of their workloads: what is wanted, who runs which replica, and how it is. */
+
 import {
   type CommandContext,
   type Report,
@@ -10,7 +11,7 @@ import {
 import type { Rows } from "../../framework/tables.ts";
 import { onChain } from "../events/handlers.ts";
 import { strategies } from "../jobs/strategy.ts";
-import { sealedCapacity, verdict } from "./sealedRoom.ts";
+import { sealedCapacity, verdict } from "./sealedCapacity/schema.ts";
 import { deploymentName, keptSpec } from "./spec.ts";
 
 const time = z.number();
@@ -187,6 +188,7 @@ export const books = {
   /** Whether a look at all deployments is already scheduled. */
   isLookDue: value(z.boolean(), kept),
 };
+
 export type Books = Omit<TimerContext<typeof books, unknown>, "input">;
 export type DeploymentCall<Body = unknown, Params = unknown, Query = unknown> = CommandContext<
   typeof books,

@@ -6,14 +6,8 @@ import { jobAt } from "./findJob.ts";
 import { hadTurn, mayRetake, usedUp } from "./lifecycle.ts";
 import { deleteOldLogs } from "./log.ts";
 import { isAnyAble } from "./plan/requirements.ts";
-import {
-  type Worker as Host,
-  type Options,
-  type Plan,
-  type Job as Planned,
-  plan,
-  reasonFor,
-} from "./plan.ts";
+import type { Worker as Host, Job as Planned } from "./plan/types.ts";
+import { type Options, type Plan, plan, reasonFor } from "./plan.ts";
 import { planSoon } from "./planning.ts";
 import { review } from "./postponed.ts";
 import type { Job } from "./schema.ts";

@@ -1,5 +1,5 @@
 /** The tables in PostgreSQL, and the format of their rows. */
-import type { Change } from "../../framework/changes.ts";
+import type { Change } from "../../framework/changeTypes.ts";
 import { onChain } from "../events/tables.ts";
 import { books, shownStatus } from "../jobs/books.ts";
 

@@ -1,6 +1,6 @@
 /** Users, roles and permissions, as etcd manages them. */
 import { type Bytes, bytesOf, only, startingWith } from "../../store/bytes.ts";
-import type { Handler } from "../handlers.ts";
+import type { Handler } from "../handlerTypes.ts";
 import type { Transaction } from "../transaction.ts";
 import { EtcdError } from "./errors.ts";
 import type { Message } from "./message.ts";

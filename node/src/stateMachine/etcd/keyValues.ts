@@ -1,8 +1,8 @@
 /** Versions as etcd's `KeyValue`. A value that is in a file is read only when it is needed. */
 import { type Bytes, bytesOf, noBytes } from "../../store/bytes.ts";
-import type { Version } from "../../store/keyspace.ts";
 import type { Steps } from "../../store/steps.ts";
 import { StoredVersion, visitLoaded } from "../../store/storedValues.ts";
+import type { Version } from "../../store/version.ts";
 import type { KeyValue } from "./schema.ts";
 
 /** Before it is encoded, call `readValues`, or send it as a long answer. Otherwise its getter blocks on the disk. */

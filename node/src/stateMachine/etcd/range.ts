@@ -1,9 +1,10 @@
 /** Reads keys like etcd's Range. */
 import { type Bytes, type Interval, only } from "../../store/bytes.ts";
 import { countSomeKeys } from "../../store/keyCount.ts";
-import { isKept, type Keyspace, pageOfKeys, type Version } from "../../store/keyspace.ts";
+import { isKept, type Keyspace, pageOfKeys } from "../../store/keyspace.ts";
 import { type Steps, sortSteps } from "../../store/steps.ts";
 import { ValueUnavailableError, valueBytesOf } from "../../store/storedValues.ts";
+import type { Version } from "../../store/version.ts";
 import { answerBytesMax, numbersBytes } from "../limits.ts";
 import { EtcdError } from "./errors.ts";
 import { keyValueOf, measureKeyValue, noteSize, readValues } from "./keyValues.ts";

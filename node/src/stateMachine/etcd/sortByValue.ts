@@ -2,9 +2,10 @@
  * Sorts versions by their values, which together may be larger than memory. It sorts by the values' beginnings, and
  * then sorts each group of equal beginnings by what follows.
  */
-import type { Version } from "../../store/keyspace.ts";
+
 import { type Steps, sortSteps } from "../../store/steps.ts";
 import { StoredVersion, visitLoaded } from "../../store/storedValues.ts";
+import type { Version } from "../../store/version.ts";
 import { saltBytes } from "../../store/writes.ts";
 
 /** Memory for the parts that are compared in one pass. */

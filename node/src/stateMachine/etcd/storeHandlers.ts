@@ -3,11 +3,10 @@
 import { type Bytes, only } from "../../store/bytes.ts";
 import { bytesIn, textOf } from "../../store/codec.ts";
 import type { Steps } from "../../store/steps.ts";
-import type { Handler, Outcome } from "../handlers.ts";
+import type { Handler, Outcome } from "../handlerTypes.ts";
 import { entryBytesMax } from "../limits.ts";
 import type { Transaction } from "../transaction.ts";
 import { requireNoAlarm, setAlarm } from "./alarms.ts";
-import type { authHandlers } from "./authHandlers.ts";
 import { compact } from "./compaction.ts";
 import { EtcdError } from "./errors.ts";
 import { leaseBytesOf } from "./keyValues.ts";
@@ -154,8 +153,6 @@ export const storeHandlers = {
     },
   ),
 } as const satisfies Readonly<Record<string, Handler>>;
-
-export type EtcdCommand = keyof typeof storeHandlers | keyof typeof authHandlers;
 
 type Headed = { readonly header: Header | null };
 

@@ -3,9 +3,10 @@
  * written. Later reads see earlier writes, and no key is written twice.
  */
 import { type Bytes, type Interval, isWithin, noBytes, only } from "../../store/bytes.ts";
-import { type KeyPage, pageOfKeys, type Version } from "../../store/keyspace.ts";
+import { type KeyPage, pageOfKeys } from "../../store/keyspace.ts";
 import type { Steps } from "../../store/steps.ts";
 import { loadValues, visitLoaded } from "../../store/storedValues.ts";
+import type { Version } from "../../store/version.ts";
 import { entryBytesMax, lookedAtMax, lookedAtPerSorted } from "../limits.ts";
 import type { Transaction } from "../transaction.ts";
 import { requireNoAlarm } from "./alarms.ts";

@@ -12,8 +12,8 @@ import {
   writeNumber,
   writeText,
 } from "../../store/codec.ts";
-import type { Version } from "../../store/keyspace.ts";
 import { StoredVersion, type ValueFile } from "../../store/storedValues.ts";
+import type { Version } from "../../store/version.ts";
 
 const kinds = { deletion: 0, inline: 1, stored: 2 } as const;
 

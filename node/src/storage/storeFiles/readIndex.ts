@@ -1,10 +1,11 @@
 /** Builds the store from a manifest's index. No value in a file is read. */
 import { hash } from "node:crypto";
 import { reader } from "../../store/codec.ts";
-import { compactTo, lay, replayAll, type Version } from "../../store/keyspace.ts";
+import { compactTo, lay, replayAll } from "../../store/keyspace.ts";
 import { type Steps, waitFor } from "../../store/steps.ts";
 import { emptyStore, historyBegin, type Store } from "../../store/store.ts";
 import type { ValueFile } from "../../store/storedValues.ts";
+import type { Version } from "../../store/version.ts";
 import { FileReader } from "./dataFile.ts";
 import { readRecord } from "./indexRecords.ts";
 import { countIndexBytes, listPieces, type Manifest, type Piece } from "./manifest.ts";

@@ -4,11 +4,11 @@
  */
 import { hash } from "node:crypto";
 import { writer, writtenSoFar } from "../../store/codec.ts";
-import type { Version } from "../../store/keyspace.ts";
 import { changesBetween, recordsAt } from "../../store/snapshot.ts";
 import { type Steps, waitFor } from "../../store/steps.ts";
 import { historyBegin, type Moment, type Store } from "../../store/store.ts";
 import type { ValueFile } from "../../store/storedValues.ts";
+import type { Version } from "../../store/version.ts";
 import type { DiskFile } from "../disk.ts";
 import { writeRecord } from "./indexRecords.ts";
 import { countIndexBytes, type IndexFile, type Manifest, type PieceKind } from "./manifest.ts";

@@ -5,7 +5,8 @@
 
 import { complain } from "../../../lib/terminal.ts";
 import { type ClosedLoopOptions, runClosedLoop } from "./closedLoop.ts";
-import { type EtcdLoadOptions, runEtcdLoad } from "./etcd/load.ts";
+import { runEtcdLoad } from "./etcd/load.ts";
+import type { EtcdLoadOptions } from "./etcd/workloads.ts";
 import { type OpenLoopOptions, runOpenLoop } from "./openLoop.ts";
 import { type ProbeOptions, runProbe } from "./probe.ts";
 

@@ -3,7 +3,7 @@ import { fork } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { compileCacheEnvironment } from "../../../lib/compileCache.ts";
 import type { ClosedLoopOptions, ClosedLoopResult } from "./closedLoop.ts";
-import type { EtcdLoadOptions } from "./etcd/load.ts";
+import type { EtcdLoadOptions } from "./etcd/workloads.ts";
 import type { OpenLoopOptions, OpenLoopResult } from "./openLoop.ts";
 import type { ProbeOptions, ProbeResult } from "./probe.ts";
 import type { LoadTask } from "./worker.ts";

@@ -4,7 +4,7 @@
  */
 import { readFileSync } from "node:fs";
 import { expect } from "vitest";
-import type { ClusterNode } from "../../../../scripts/local/handle.ts";
+import type { ClusterNode } from "../../../../scripts/local/clusterType.ts";
 import { patience } from "./patience.ts";
 
 export type LogLine = {

@@ -1,7 +1,8 @@
 import { once } from "node:events";
 import { connect } from "node:http2";
 import { expect, onTestFinished, test } from "vitest";
-import { createAnswerRoom, type Taker } from "../../../../node/src/http/etcd/answerRoom.ts";
+import { createAnswerRoom } from "../../../../node/src/http/etcd/answerRoom.ts";
+import type { Taker } from "../../../../node/src/http/etcd/context.ts";
 import { httpLimits } from "../../../../node/src/http/server.ts";
 import { loneStore } from "../../../support/loneStore.ts";
 import { host, start } from "../wire.ts";

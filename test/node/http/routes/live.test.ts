@@ -13,7 +13,7 @@ import {
 import { type HttpOptions, httpLimits, startHttp } from "../../../../node/src/http/server.ts";
 import { createService } from "../../../../node/src/runtime/calls/answers.ts";
 import { newNodeState } from "../../../../node/src/runtime/nodeState.ts";
-import type { LiveReport } from "../../../../node/src/runtime/report/live.ts";
+import type { LiveReport } from "../../../../node/src/runtime/service.ts";
 import { certifyClient } from "../../../../node/src/transport/certificate.ts";
 import { recordingCount, recordingLog } from "../../../support/recorders.ts";
 import { listenLocally } from "../../../support/servers.ts";

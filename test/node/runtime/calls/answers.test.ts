@@ -5,7 +5,7 @@ import { createService } from "../../../../node/src/runtime/calls/answers.ts";
 import { CallError, createCalls } from "../../../../node/src/runtime/calls/calls.ts";
 import { createForwarded, type Forwarded } from "../../../../node/src/runtime/calls/forwarded.ts";
 import { trackStateAge } from "../../../../node/src/runtime/calls/stateAge.ts";
-import type { Member } from "../../../../node/src/runtime/member.ts";
+import type { Member } from "../../../../node/src/runtime/memberTypes.ts";
 import { newNodeState } from "../../../../node/src/runtime/nodeState.ts";
 import type { PeerResponse, Peers } from "../../../../node/src/runtime/ports.ts";
 import type { Query, Service } from "../../../../node/src/runtime/service.ts";

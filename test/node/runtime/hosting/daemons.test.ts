@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { type Report, service, value, z } from "../../../../node/src/framework/service.ts";
-import type { AtMember } from "../../../../node/src/runtime/hosting/atMember.ts";
 import { startDaemons } from "../../../../node/src/runtime/hosting/daemons.ts";
+import type { AtMember } from "../../../../node/src/runtime/hosting/memberServices.ts";
 
 test("a daemon that fails begins again, and ends with its node", async () => {
   const ending = new AbortController();

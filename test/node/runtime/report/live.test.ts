@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import type { Replica } from "../../../../node/src/consensus/state/replica.ts";
-import type { Member } from "../../../../node/src/runtime/member.ts";
+import type { Member } from "../../../../node/src/runtime/memberTypes.ts";
 import { newNodeState } from "../../../../node/src/runtime/nodeState.ts";
 import type { ChainView } from "../../../../node/src/runtime/ports.ts";
 import { createLive } from "../../../../node/src/runtime/report/live.ts";

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import type { BootKey } from "../../../../node/src/consensus/state/ids.ts";
 import type { BootProof, Verdict } from "../../../../node/src/runtime/attestation.ts";
 import { createMemberNames } from "../../../../node/src/runtime/contract/memberNames.ts";
-import type { Member } from "../../../../node/src/runtime/member.ts";
+import type { Member } from "../../../../node/src/runtime/memberTypes.ts";
 import type { NodeState } from "../../../../node/src/runtime/nodeState.ts";
 import type {
   ChainView,

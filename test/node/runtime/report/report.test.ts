@@ -6,7 +6,7 @@ import type { Member as Seat } from "../../../../node/src/consensus/state/roster
 import { rosterOf } from "../../../../node/src/consensus/state/roster.ts";
 import { createContractStatus } from "../../../../node/src/runtime/contract/contractStatus.ts";
 import { createMemberNames } from "../../../../node/src/runtime/contract/memberNames.ts";
-import type { Member } from "../../../../node/src/runtime/member.ts";
+import type { Member } from "../../../../node/src/runtime/memberTypes.ts";
 import { type NodeState, newNodeState } from "../../../../node/src/runtime/nodeState.ts";
 import type { ChainView, MemberRecord, Peers } from "../../../../node/src/runtime/ports.ts";
 import { createDamagedDisksLog } from "../../../../node/src/runtime/report/damagedDisks.ts";

@@ -1,13 +1,12 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { meritsOf } from "../../../../node/src/services/jobs/plan/score.ts";
+import type { Job, Worker } from "../../../../node/src/services/jobs/plan/types.ts";
 import {
-  type Job,
   type Options,
   type Plan,
   plan,
   type Strategy,
-  type Worker,
 } from "../../../../node/src/services/jobs/plan.ts";
 
 const worker = (address: string, its: Partial<Worker> = {}): Worker => ({

@@ -7,7 +7,7 @@ import { type Enclave, openEnclave } from "../../../../node/src/tee/own/enclave.
 import { createPresenter } from "../../../../node/src/tee/own/present.ts";
 import type { Certificate } from "../../../../node/src/tee/quote/certificates.ts";
 import { unverifiable } from "../../../../node/src/tee/quote/quote.ts";
-import type { Presented, Standards } from "../../../../scripts/operations/verify/evidence.ts";
+import type { Presented, Standards } from "../../../../scripts/operations/verify/evidenceTypes.ts";
 import {
   admissionOf,
   chainOf,

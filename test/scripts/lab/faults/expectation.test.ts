@@ -8,7 +8,8 @@ import {
   withoutThese,
 } from "../../../../scripts/lab/faults/expectation.ts";
 import { missingIn } from "../../../../scripts/lab/faults/reaction.ts";
-import { agentlessMark, cutOffMark } from "../../../../scripts/lab/observation.ts";
+import { agentlessMark } from "../../../../scripts/lab/observation.ts";
+import { cutOffMark } from "../../../../scripts/local/control/words.ts";
 import {
   down,
   following,

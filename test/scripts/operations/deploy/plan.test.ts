@@ -5,11 +5,8 @@ import { type Endpoint, rpcEndpoint } from "../../../../node/src/chain/endpoints
 import { encodeMembershipCreation } from "../../../../scripts/operations/deploy/creation.ts";
 import type { Address, Bytes32 } from "../../../../scripts/operations/deploy/deployment.ts";
 import { kmsReader } from "../../../../scripts/operations/deploy/kms.ts";
-import {
-  type DesiredState,
-  planDeployment,
-  type Step,
-} from "../../../../scripts/operations/deploy/plan.ts";
+import { planDeployment } from "../../../../scripts/operations/deploy/plan.ts";
+import type { DesiredState, Step } from "../../../../scripts/operations/deploy/planTypes.ts";
 import { readChain } from "../../../../scripts/operations/deploy/readChain.ts";
 import { sendSteps } from "../../../../scripts/operations/deploy/sendSteps.ts";
 import type { Receipt, Signer } from "../../../../scripts/operations/deploy/signer.ts";

@@ -6,7 +6,7 @@ import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { rpcEndpoint } from "../../../../node/src/chain/endpoints/rpc.ts";
 import { ballotToSign } from "../../../../node/src/services/governance/ballot.ts";
 import type { Address } from "../../../../scripts/operations/deploy/deployment.ts";
-import type { Step } from "../../../../scripts/operations/deploy/plan.ts";
+import type { Step } from "../../../../scripts/operations/deploy/planTypes.ts";
 import { sendSteps } from "../../../../scripts/operations/deploy/sendSteps.ts";
 import { openSigner, type SignerOptions } from "../../../../scripts/operations/deploy/signer.ts";
 import { importKeystore } from "../../../cluster/deployment/operator.ts";

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
+import type { SpecInput } from "../../../../scripts/operations/deployments/composeFile.ts";
 import { warningsOfNames } from "../../../../scripts/operations/deployments/composeNames.ts";
-import type { SpecInput } from "../../../../scripts/operations/deployments/wanted.ts";
 
 const warningsOf = (settings: Partial<SpecInput>, neighbours = ["db"]) =>
   warningsOfNames([{ name: "web", neighbours, whole: { image: "web:1", ...settings } }]);

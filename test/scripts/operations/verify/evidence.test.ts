@@ -10,11 +10,8 @@ import type { Certificate } from "../../../../node/src/tee/quote/certificates.ts
 import { readRoot } from "../../../../node/src/tee/quote/chainOfTrust.ts";
 import { intelRoot } from "../../../../node/src/tee/quote/intelRoot.ts";
 import { unverifiable } from "../../../../node/src/tee/quote/quote.ts";
-import {
-  appraise,
-  type Presented,
-  type Standards,
-} from "../../../../scripts/operations/verify/evidence.ts";
+import { appraise } from "../../../../scripts/operations/verify/evidence.ts";
+import type { Presented, Standards } from "../../../../scripts/operations/verify/evidenceTypes.ts";
 import { groups } from "../../../../scripts/operations/verify/finding.ts";
 import { attestationSchema } from "../../../../scripts/operations/verify/node.ts";
 import { proverOf } from "../../../node/tee/support.ts";

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { parseInspected } from "../../../../scripts/lab/containers/containers.ts";
 import { parseContainers } from "../../../../scripts/lab/containers/project.ts";
 import { docker, failureOf } from "../../../../scripts/target/docker/docker.ts";
+import { parseInspected } from "../../../../scripts/target/docker/inspect.ts";
 
 test("a failure names the command and says what docker said last", () => {
   const stderr = `${"pulling\n".repeat(50)}\nno such service: node7\n`;

@@ -1,6 +1,7 @@
 /** The clients' connections to the members. The oracle sees every call and its outcome. */
 import type { Call } from "../../../../node/src/http/etcd/context.ts";
-import type { Cluster, Machine } from "../cluster/cluster.ts";
+import type { Cluster } from "../cluster/cluster.ts";
+import type { Machine } from "../cluster/machine.ts";
 import type { Outcome, Request, Result } from "../model/api.ts";
 import { checkUnavailable } from "../oracle/fileChecks.ts";
 import type { Oracle } from "../oracle/oracle.ts";

@@ -1,5 +1,5 @@
 /** What the clients do. Each workload is one round of one client, and is repeated until the run ends. */
-import type { Machine } from "../cluster/cluster.ts";
+import type { Machine } from "../cluster/machine.ts";
 import type { Keys, Operation, Put, Range, Request } from "../model/api.ts";
 import { random, sleep } from "../system/scheduler.ts";
 import { type Clients, call, isResult, pickMachine } from "./client.ts";

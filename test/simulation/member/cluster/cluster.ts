@@ -1,7 +1,7 @@
 /** The machines of a simulated cluster: each has a disk, and runs one process at a time. */
 
 import { type Boot, bootKey } from "../../../../node/src/consensus/state/ids.ts";
-import type { Member } from "../../../../node/src/runtime/member.ts";
+import type { Member } from "../../../../node/src/runtime/memberTypes.ts";
 import { exitReplaced } from "../../../../node/src/runtime/perform.ts";
 import { newestVersion } from "../../../../node/src/stateMachine/clusterVersion.ts";
 import { letterAt, memberAt } from "../../names.ts";
@@ -15,43 +15,14 @@ import {
   note,
   nowMs,
   outside,
-  type Process,
   post,
   random,
 } from "../system/scheduler.ts";
 import { createChain, type SimulatedChain } from "./chain.ts";
 import { createFileObserver } from "./fileObserver.ts";
+import type { Machine, Running } from "./machine.ts";
 import { createNetwork, type Network } from "./network.ts";
-import { type Node, startNode } from "./node.ts";
-
-export type Machine = {
-  readonly site: number;
-  readonly disk: VirtualDisk;
-  readonly wallClock: Process["wallClock"];
-  /** The number of processes that it has started. */
-  boots: number;
-  running: Running | null;
-  /** Its journal or index was damaged, and its member has not been healthy since. */
-  isDamaged: boolean;
-  /** Its values were damaged or could not be read, or it has fetched files while another member's were. */
-  mayLackValues: boolean;
-  /** Files were damaged under the running process, which need not notice before it reads them. */
-  hasUnseenDamage: boolean;
-  /** The boot that got the first piece of a snapshot's files; null unless they are incomplete. */
-  fetchingBoot: number | null;
-  /** The newest cluster version that its next process supports. */
-  clusterVersionMax: number;
-};
-
-export type Running = {
-  readonly process: Process;
-  /** Null until the process has run for the first time. */
-  node: Node | null;
-  /** Null until it has read its disk. */
-  member: Member | null;
-  /** Called when the process ends, to break its clients' connections. */
-  readonly onEnd: Set<() => void>;
-};
+import { startNode } from "./node.ts";
 
 export type Cluster = {
   readonly machines: readonly Machine[];

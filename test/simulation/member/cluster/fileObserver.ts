@@ -7,7 +7,7 @@ import { letterAt } from "../../names.ts";
 import { Violation } from "../../oracle/violation.ts";
 import { cover } from "../coverage.ts";
 import { fail } from "../system/scheduler.ts";
-import type { Machine } from "./cluster.ts";
+import type { Machine } from "./machine.ts";
 
 export type FileObserver = {
   readonly count: Count;

@@ -1,4 +1,5 @@
 /** Starts a node's journal, member and service in the current simulated process, as compose.ts does in a real one. */
+
 import { watchChain } from "../../../../node/src/chain/contract/watch.ts";
 import { readConfig } from "../../../../node/src/config/config.ts";
 import { protocolSettings } from "../../../../node/src/config/protocol.ts";
@@ -16,11 +17,11 @@ import {
   clientWork,
   createClientWork,
 } from "../../../../node/src/runtime/lib/clientWork.ts";
-import { type Member, startMember } from "../../../../node/src/runtime/member.ts";
+import { startMember } from "../../../../node/src/runtime/member.ts";
+import type { Member } from "../../../../node/src/runtime/memberTypes.ts";
 import { newNodeState } from "../../../../node/src/runtime/nodeState.ts";
 import type { Log } from "../../../../node/src/runtime/ports.ts";
 import { createElectionLog } from "../../../../node/src/runtime/report/electionLog.ts";
-import type { Service } from "../../../../node/src/runtime/service.ts";
 import { sha256Bytes, sha256Chain, sha256Tree } from "../../../../node/src/storage/digest.ts";
 import { StorageError } from "../../../../node/src/storage/faults.ts";
 import { openJournal } from "../../../../node/src/storage/journal.ts";
@@ -37,6 +38,7 @@ import {
   sign,
 } from "./chain.ts";
 import type { FileObserver } from "./fileObserver.ts";
+import type { Node } from "./machine.ts";
 import type { Network } from "./network.ts";
 
 export type NodeOptions = {
@@ -51,12 +53,6 @@ export type NodeOptions = {
   /** Called before the member gets its first input. */
   readonly onMember: (member: Member) => void;
   readonly onHalt: (exitCode: number, why: string) => void;
-};
-
-export type Node = {
-  readonly service: Service;
-  /** Hands over and closes the journal, as after SIGTERM. */
-  stop(): Promise<void>;
 };
 
 const ignore = () => undefined;

@@ -6,7 +6,7 @@
  */
 
 import type { Entry } from "../../../../node/src/consensus/state/entry.ts";
-import type { Member } from "../../../../node/src/runtime/member.ts";
+import type { Member } from "../../../../node/src/runtime/memberTypes.ts";
 import { leaseRevokeRequest } from "../../../../node/src/stateMachine/etcd/schema.ts";
 import { decode } from "../../../../node/src/stateMachine/etcd/wire.ts";
 import { decodeRequest, type Request } from "../../../../node/src/stateMachine/request.ts";

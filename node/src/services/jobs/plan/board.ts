@@ -1,8 +1,9 @@
 /** The workers and jobs of one plan, in a fixed order, and how jobs are assigned to them. */
-import type { Job, Worker } from "../plan.ts";
+
 import { ableTo } from "./requirements.ts";
 import { type Amounts, clear, neededBy, type Room, roomOf, take } from "./room.ts";
 import { type Host, meritsOf } from "./score.ts";
+import type { Job, Worker } from "./types.ts";
 
 export type Board = {
   /** The first task chooses first. */

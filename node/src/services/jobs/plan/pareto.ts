@@ -2,11 +2,12 @@
  * Compares many layouts of one board, instead of placing one job after the other. So a job can make room for a later
  * one, and a loss in one place can be a gain in another.
  */
-import type { Weights } from "../plan.ts";
+
 import { type Board, type Choose, type Layout, layOut, type Task } from "./board.ts";
 import { evolve, type Judged, type Solution } from "./nsga2.ts";
 import { fits, nothing } from "./room.ts";
 import { type Host, loadMerit, togetherness } from "./score.ts";
+import type { Weights } from "./types.ts";
 
 type Search = {
   readonly weights: Weights;

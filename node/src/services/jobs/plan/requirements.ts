@@ -1,6 +1,7 @@
 /** The requirements that a worker must meet for a job, even if it has nothing else to do. */
-import type { Job, Worker } from "../plan.ts";
+
 import { milli } from "./room.ts";
+import type { Job, Worker } from "./types.ts";
 
 type Requirement = {
   /** Ends the sentence "nobody …". */

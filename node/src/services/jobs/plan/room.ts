@@ -1,5 +1,5 @@
 /** The remaining capacity of a worker or a group of them, while a plan is made. */
-import type { Job, Worker } from "../plan.ts";
+import type { Job, Worker } from "./types.ts";
 
 /** Whole numbers, so that ten times a tenth of a CPU fits exactly into one. */
 export type Amounts = {

@@ -1,6 +1,7 @@
 /** Scores a worker for a job among those able to do it: four merits, each from 0 to 1, and their weights. */
-import type { Job, Weights, Worker } from "../plan.ts";
+
 import { type Amounts, freeShare, type Room, replicasIn } from "./room.ts";
+import type { Job, Weights, Worker } from "./types.ts";
 
 export type Host = {
   readonly worker: Worker;

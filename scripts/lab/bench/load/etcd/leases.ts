@@ -7,8 +7,8 @@ import type { ClosedLoopResult } from "../closedLoop.ts";
 import { summarizeLatencies } from "../openLoop.ts";
 import { runCalls } from "./callLoop.ts";
 import { openGrpc } from "./connection.ts";
-import type { EtcdLoadOptions } from "./load.ts";
 import { leaseBodies, leasePrefix, paths, watchBody } from "./operations.ts";
+import type { EtcdLoadOptions } from "./workloads.ts";
 
 /** The shortest time that etcd grants. */
 const ttlSeconds = 2;

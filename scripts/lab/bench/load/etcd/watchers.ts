@@ -3,8 +3,8 @@ import { setTimeout as delay } from "node:timers/promises";
 import type { ClosedLoopResult } from "../closedLoop.ts";
 import { summarizeLatencies } from "../openLoop.ts";
 import { openGrpc } from "./connection.ts";
-import type { EtcdLoadOptions } from "./load.ts";
 import { benchPrefix, encodeBodies, paths, watchBody } from "./operations.ts";
+import type { EtcdLoadOptions } from "./workloads.ts";
 
 /** @returns the events that all watchers saw; latencies count from the sending of the put */
 export async function runWatchers(

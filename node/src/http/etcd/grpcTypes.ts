@@ -1,0 +1,28 @@
+import type { Count, Observe } from "../../runtime/ports.ts";
+import type { Service } from "../../runtime/service.ts";
+import type { FindClient } from "../clientAddress.ts";
+import type { RateLimit } from "../load/rateLimit.ts";
+import type { LazySignal } from "./callSignal.ts";
+
+export type GrpcOptions = {
+  readonly service: Service;
+  readonly count: Count;
+  readonly observe: Observe;
+  readonly rateLimit: RateLimit | null;
+  readonly findClient?: FindClient | null;
+};
+
+export type Admitted = {
+  /** A user's name; null for nobody, or while permissions are not enabled. */
+  readonly caller: string | null;
+  readonly token: string | undefined;
+  /** Counts a message towards the caller's rate limit. */
+  readonly countMessage: () => void;
+};
+
+/** A call whose caller is not known yet. */
+export type OpenedCall = {
+  readonly signal: LazySignal;
+  begin(admitted: Admitted): void;
+  fail(error: unknown): void;
+};

@@ -1,0 +1,123 @@
+import type { BootKey, MemberId } from "../consensus/state/ids.ts";
+import type { Setup } from "../consensus/state/replica.ts";
+import type { Alias } from "../framework/alias.ts";
+import type { AnyService } from "../framework/service.ts";
+import type { MakeSalt } from "../stateMachine/transaction.ts";
+import type { Sha256 } from "../store/stateTree.ts";
+import type { Calls } from "./calls/calls.ts";
+import type { Forwarded } from "./calls/forwarded.ts";
+import type { LeaderLoss } from "./calls/leaderLoss.ts";
+import type { ClusterClock } from "./clock/clusterClock.ts";
+import type { ContractStatus } from "./contract/contractStatus.ts";
+import type { MemberNames } from "./contract/memberNames.ts";
+import type { MemberServices } from "./hosting/memberServices.ts";
+import type { ShareWallet } from "./hosting/sharedWallet.ts";
+import type { Tell } from "./lib/inTurns.ts";
+import type {
+  Chain,
+  ChainView,
+  Count,
+  Journal,
+  JournalHealth,
+  Log,
+  PeerEvents,
+  Peers,
+  RecoverCheckpointSigner,
+  RecoverVoter,
+  SignCheckpoint,
+  SignVote,
+} from "./ports.ts";
+import type { Proofs } from "./proofs/proofs.ts";
+import type { Receipts } from "./proofs/receipts.ts";
+import type { ElectionLog } from "./report/electionLog.ts";
+import type { Runner } from "./runner.ts";
+import type { Execute } from "./state/leaseCalls.ts";
+import type { LeaseClock } from "./state/leaseClock.ts";
+import type { Replicated, ReplicatedOptions } from "./state/replicated.ts";
+import type { StoreFiles } from "./state/storeFiles.ts";
+
+export type MemberOptions = {
+  readonly setup: Setup;
+  readonly journal: Journal;
+  readonly chain: Chain;
+  readonly signVote: SignVote;
+  readonly recoverVoter: RecoverVoter;
+  readonly signCheckpoint: SignCheckpoint;
+  readonly recoverCheckpointSigner: RecoverCheckpointSigner;
+  readonly refreshView: () => void;
+  /** Reads the contract frequently for a while. */
+  readonly hurryView: () => void;
+  readonly sha256: Sha256;
+  readonly makeSalt: MakeSalt;
+  readonly rootPassword: string | null;
+  readonly services: readonly AnyService[];
+  /** Alternative names for the services' calls. */
+  readonly aliases: readonly Alias[];
+  readonly formerRecordOf?: ReplicatedOptions["formerRecordOf"];
+  /** Answers a service's message from another member. */
+  readonly answerMember: MemberServices["answer"];
+  /** This node's own URL. */
+  readonly url: string;
+  /** 32 bytes as hex, the same on every member. */
+  readonly secretOf: (path: string) => Promise<string>;
+  readonly shareWallet: ShareWallet;
+  /** Maximum memory for the store. */
+  readonly quotaBytes: number;
+  /** Maximum size of the live values in files. */
+  readonly diskQuotaBytes: number;
+  readonly snapshotEvery: number;
+  readonly callMsMax: number;
+  readonly waitingMax: number;
+  /** Called with the share of the snapshot on the disk that is read, from 0 to 1. */
+  readonly onRestoring: Tell;
+  readonly log: Log;
+  readonly names: MemberNames;
+  readonly elections: ElectionLog;
+  readonly count: Count;
+  /** Called when this process must end, with the exit code and the reason. */
+  readonly onHalt: (exitCode: number, why: string) => void;
+};
+
+export type Member = {
+  readonly runner: Runner;
+  readonly clock: ClusterClock;
+  readonly calls: Calls;
+  readonly forwarded: Forwarded;
+  readonly replicated: Replicated;
+  readonly files: StoreFiles;
+  readonly leaseEndMs: LeaseClock["endMs"];
+  readonly execute: Execute;
+  readonly receipts: Receipts;
+  readonly proofs: Proofs;
+  readonly peerEvents: PeerEvents;
+  attach(peers: Peers): void;
+  peers(): Peers | null;
+  onView(view: ChainView): void;
+  onRegistered(): void;
+  /** Called with all boots that attestation refuses now. */
+  onRefused(refused: readonly BootKey[]): void;
+  /** Boots that have a channel, are in the roster, wait to be admitted, or count for a member. */
+  bootsInUse(): ReadonlySet<BootKey>;
+  readonly chainView: ContractStatus["chainView"];
+  readonly removal: ContractStatus["removal"];
+  disk(): JournalHealth;
+  /** Whether this boot has rejoined, and has applied everything that the member's earlier boots knew. */
+  isCaughtUp(): boolean;
+  readonly stateAge: StateAge;
+  readonly isLeaderLost: LeaderLoss["isLost"];
+  /**
+   * Hands over if this member leads, to `successor` or else to the member that lacks the fewest entries. Resolves when
+   * the chain has accepted it, or after `msMax`.
+   */
+  stepDown(msMax: number, successor?: MemberId | null): Promise<void>;
+  stop(): Promise<void>;
+};
+
+export type StateAge = {
+  /** In milliseconds. Only valid for a boot that has caught up. */
+  ageMs(): number;
+  /** Call this when a linearizable read that began at `sinceMs` may be answered. */
+  confirm(sinceMs: number): void;
+  /** Call this several times a second. */
+  sweep(): void;
+};

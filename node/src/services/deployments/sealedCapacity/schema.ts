@@ -1,0 +1,7 @@
+/** How a member's sealed capacity and its verdicts are stored. */
+import { z } from "../../../framework/service.ts";
+import { sealedAmount } from "../sealedCapacity.ts";
+
+export const sealedCapacity = z.object({ cpu: sealedAmount, memoryMb: sealedAmount });
+/** `hasRoom` is null until it is known. */
+export const verdict = z.object({ left: sealedCapacity, hasRoom: z.boolean().nullable() });

@@ -1,0 +1,66 @@
+/** The jobs and workers that the scheduler matches. */
+
+export type Resources = {
+  /** Rounded to thousandths. */
+  readonly cpu: number;
+  readonly memoryMb: number;
+};
+
+export type Worker = {
+  /** Compared literally, so use lower case everywhere or nowhere. */
+  readonly address: string;
+  readonly verified: boolean;
+  /** 0 to 1000. */
+  readonly reputation: number;
+  readonly free: Resources;
+  readonly total: Resources;
+  readonly docker: boolean;
+  readonly wasm: boolean;
+  /** Whether jobs may use its network. */
+  readonly network: boolean;
+  readonly gpuModel: string | null;
+  /** The free part of its GPU memory. Jobs share it. */
+  readonly vramMb: number;
+  readonly latencyMs: number | null;
+  /**
+   * The lowest reward that it accepts, in a unit that all workers share. 0 means no minimum, which gives no advantage
+   * over the others.
+   */
+  readonly price: number;
+  /** Workers that may fail together, such as those of one machine or zone. */
+  readonly group: string;
+  /** The names of its running replicas, with one entry for each replica. */
+  readonly replicas?: readonly string[];
+};
+
+export type Job = {
+  readonly id: string;
+  readonly kind: "docker" | "wasm";
+  readonly needs: Resources;
+  readonly gpuModel: string | null;
+  readonly vramMb: number;
+  readonly network: boolean;
+  readonly minReputation: number;
+  readonly verifiedOnly: boolean;
+  /** Higher ones come first. Among equals, the one that is due first does. */
+  readonly priority: number;
+  /** The time by which it should begin, in milliseconds since any time that all jobs share. */
+  readonly startByMs: number;
+  /** Its reward, in the unit of prices. */
+  readonly reward: number;
+  /** The only worker that may have it. */
+  readonly provider: string | null;
+  /** Workers that had their turn. */
+  readonly avoid: readonly string[];
+  /** Replicas of the same thing go to different groups if possible, or at least to different workers. */
+  readonly replicaOf?: string;
+};
+
+/** The relative weight of each merit of a worker. */
+export type Weights = {
+  readonly latency: number;
+  /** If positive, jobs go where there is most room; if negative, where there is least. */
+  readonly load: number;
+  readonly trust: number;
+  readonly cost: number;
+};

@@ -1,0 +1,21 @@
+/** What a command's handler is, and what it returns. */
+/** The outcome of a handler. Anything written before a refusal is undone. */
+
+import type { Steps } from "../store/steps.ts";
+import type { Transaction } from "./transaction.ts";
+
+export type Outcome =
+  /** In the service's own encoding, with one character per byte. */
+  | { readonly kind: "applied"; readonly result: string }
+  | { readonly kind: "refused"; readonly reason: string };
+/**
+ * @param isRepeated this command already has an answer, which its caller gets unless the handler throws a denial. All
+ * writes are undone, so the handler only needs to check whether the caller may make the request.
+ * @returns steps where the work grows with the store. No other command runs between them, but the place in the log
+ * may move.
+ */
+export type Handler = (
+  transaction: Transaction,
+  command: string,
+  isRepeated: boolean,
+) => Outcome | Steps<Outcome>;

@@ -1,0 +1,25 @@
+/** What a test adds to a Compose cluster to inject faults. */
+import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
+import type { Clocks } from "../../local/network/clocks.ts";
+import type { Endpoints } from "../../local/network/endpoints.ts";
+import type { NodePart } from "../../target/docker/parts.ts";
+
+/** A network on which only these nodes speak to one another. */
+export type Mesh = {
+  /** Docker's name for it. */
+  readonly network: string;
+  readonly numbers: readonly number[];
+};
+
+/** The additions of a cluster that was started for faults, beyond `compose/cluster.yaml`. */
+export type Extras = {
+  /** The networks on which nodes speak to one another. */
+  readonly meshes: readonly Mesh[];
+  /** The chain's endpoint for this machine. */
+  readonly rpc: Endpoint;
+  readonly clocks: Clocks;
+  /** `null`: there is no proxy between nodes and chain. */
+  readonly endpoints: Endpoints | null;
+  /** Called for a clone that has ended, before its container is removed. */
+  readonly cloneEnded: (clone: NodePart) => Promise<void>;
+};

@@ -1,0 +1,18 @@
+/** The means by which faults are injected into a local cluster. */
+import type { Command } from "../../lib/child.ts";
+import type { LeverRequest, Mark } from "./words.ts";
+
+/** The levers that a start with `--faults` has put into the nodes' path, and into their processes. */
+export type Levers = {
+  /** @returns what was done, for people */
+  pull(request: LeverRequest): Promise<string>;
+  /** Undoes all of these faults. */
+  releaseLevers(): Promise<void>;
+  marksOn(number: number): readonly Mark[];
+  /**
+   * Starts a second process of a node, from a copy of its disk that was made before.
+   *
+   * @throws ChangeError if the node was never started, or there is no such copy
+   */
+  clone(number: number): Command;
+};

@@ -1,0 +1,43 @@
+/** The options of a deployment. */
+import type { ClusterValues } from "../release/appCompose.ts";
+import type { Address, Bytes32 } from "./deployment.ts";
+import type { SignerOptions } from "./signer.ts";
+import type { Given } from "./wallets.ts";
+
+export type DeployOptions = SignerOptions & {
+  readonly values: ClusterValues;
+  readonly dir: string;
+  /** "": the rehearsal starts a chain of its own. */
+  readonly rpc: string;
+  readonly record: string;
+  readonly dryRun: boolean;
+  /** Whether to send without asking. */
+  readonly yes: boolean;
+  /** Try everything on a development chain. */
+  readonly rehearse: boolean;
+  readonly prune: boolean;
+  /** Whether to wait until changes are final; absent: where Phala Cloud has a KMS. */
+  readonly wait?: boolean;
+  readonly release?: string;
+  /** A compose file with further services; false: none any more; absent: as before. */
+  readonly with?: string | false;
+  readonly kms?: Address;
+  readonly contract?: Address;
+  readonly owner?: Address;
+  readonly members?: number;
+  readonly member: Given;
+  readonly remove: readonly string[];
+  readonly device: readonly Bytes32[];
+  /** false: stop allowing any device; absent: leave it as it was. */
+  readonly anyDevice?: boolean;
+  readonly despiteSilence: boolean;
+  readonly osImage: readonly Bytes32[];
+  readonly composeHash: readonly Bytes32[];
+  /** false: there is none in front of the CVMs. */
+  readonly gateway?: string | false;
+  /** Wei. */
+  readonly fund?: bigint;
+  readonly jobBook: boolean;
+  /** The account that gets the tokens for voting. */
+  readonly governed?: Address;
+};

@@ -1,0 +1,26 @@
+import type { Address, Bytes32, Deployment } from "./deployment.ts";
+
+export type Step = {
+  readonly what: string;
+  /** The account that has to send it: the contract's owner, a token's holder, or anybody who pays. */
+  readonly by: Address | "anyone";
+  readonly to: Address;
+  readonly data: `0x${string}`;
+  readonly value: bigint;
+  /** Maximum gas, as measured by the contract's tests. A chain may add fees of its own. */
+  readonly gas: bigint;
+  /** A contract that this step creates. */
+  readonly creates?: Address;
+};
+
+export type DesiredState = {
+  readonly deployment: Deployment & { readonly contract: Address };
+  /** The hashes of the app-compose.json, and of other forms of it. */
+  readonly composeHashes: readonly Bytes32[];
+  /** Whether to remove hashes that were allowed earlier. */
+  readonly prune: boolean;
+  /** Whether to shorten allowlists even if members do not report what they run. */
+  readonly despiteSilence: boolean;
+  /** Wei in a full wallet. A node's wallet is filled up once it has less than a third of this. */
+  readonly funds: bigint;
+};

@@ -1,0 +1,27 @@
+/** What to verify, and against which policy. */
+import type { TcbStatus } from "../../../node/src/runtime/attestation.ts";
+
+/** The options that `withStandards` defines. */
+export type Standards = Omit<
+  VerifyOptions,
+  "target" | "rpc" | "contract" | "quorum" | "verbose" | "dataDir"
+>;
+export type VerifyOptions = {
+  /** A node's URL, or the contract's address in lower case; absent: the local cluster's. */
+  readonly target?: string;
+  readonly rpc: readonly string[];
+  readonly contract?: string;
+  /** A file, or `dev`; absent: Intel's root. */
+  readonly root?: string;
+  /** The URL for collateral; absent: the newest that any member serves is checked and used. */
+  readonly pccs?: string;
+  readonly tcbPolicy: readonly TcbStatus[];
+  readonly measurements?: string;
+  /** Lower-case hex without 0x. */
+  readonly composeHash: readonly string[];
+  readonly maxAgeMs: number;
+  readonly timeoutMs: number;
+  readonly quorum: boolean;
+  readonly verbose: boolean;
+  readonly dataDir: string;
+};

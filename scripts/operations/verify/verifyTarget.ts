@@ -1,0 +1,46 @@
+/** Finds the cluster that the options name, verifies it and builds the report. */
+import { printable } from "../../../node/src/runtime/lib/printable.ts";
+import { UsageError } from "../../lib/command.ts";
+import { reasonOf, StartError } from "../../lib/failure.ts";
+import { readMemberNames } from "../../lib/memberNames.ts";
+import type { VerifyOptions } from "./options.ts";
+import { composedFor, placeOf, trustOf } from "./place.ts";
+import type { Report } from "./report.ts";
+import { verifyCluster } from "./verify.ts";
+
+/**
+ * For commands that mention members only when they refuse a cluster.
+ *
+ * @throws UsageError; Error if the chain cannot say
+ */
+export async function judge(options: VerifyOptions): Promise<Report> {
+  const report = await examineCluster(options);
+  return report.verdict.members.every(({ passes }) => passes) ? report : withMemberNames(report);
+}
+
+/** Names come from the chain, like everything else that is believed here. */
+export async function withMemberNames(report: Report): Promise<Report> {
+  const { place, verdict } = report;
+  const [rpc] = place.endpoints;
+  if (rpc === undefined) return report;
+  const tokenNames = await readMemberNames(rpc, place.contract, verdict.cluster);
+  const nodeNames = new Map([...tokenNames, ...place.nodeNames]);
+  return { ...report, place: { ...place, nodeNames } };
+}
+
+export async function examineCluster(options: VerifyOptions): Promise<Report> {
+  try {
+    const composed = await composedFor(options);
+    const trust = trustOf(options, composed);
+    const place = await placeOf(options, composed);
+    const verdict = await verifyCluster(options, place, trust);
+    const { quorum: quorumIsEnough, verbose: isVerbose } = options;
+    return { verdict, place, trust, quorumIsEnough, isVerbose };
+  } catch (error) {
+    // On one line, because much of it comes from nodes and endpoints.
+    const reason = printable(reasonOf(error));
+    // An unreadable data directory counts as a wrong option too.
+    const isMisused = error instanceof UsageError || error instanceof StartError;
+    throw new (isMisused ? UsageError : Error)(reason, { cause: error });
+  }
+}

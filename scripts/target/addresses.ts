@@ -1,0 +1,17 @@
+/** The names and URLs of a local cluster's nodes and chain. */
+import { chainPortOf, host, nodePortsOf } from "./ports.ts";
+import type { ClusterRecord } from "./record.ts";
+
+/** The settings from which nodes' URLs follow. */
+export type ServedBy = Pick<ClusterRecord, "basePort" | "tls">;
+export function nodeName(number: number): string {
+  return `node${number}`;
+}
+
+export function nodeUrl({ basePort, tls }: ServedBy, number: number): string {
+  return `${tls ? "https" : "http"}://${host}:${nodePortsOf(basePort, number).http}`;
+}
+
+export function rpcUrlOf(basePort: number): string {
+  return `http://${host}:${chainPortOf(basePort)}`;
+}

@@ -1,0 +1,34 @@
+import { z } from "zod";
+
+export type ContainerState = {
+  readonly name: string;
+  readonly status: "created" | "running" | "paused" | "restarting" | "removing" | "exited" | "dead";
+  /** Exit code of the last end; 0 if it never ended. */
+  readonly exitCode: number;
+  /** The container's address on each network, by docker's name; empty while it does not run. */
+  readonly addresses: ReadonlyMap<string, string>;
+};
+
+export const inspectedSchema = z.array(
+  z.object({
+    Name: z.string(),
+    State: z.object({
+      Status: z.enum(["created", "running", "paused", "restarting", "removing", "exited", "dead"]),
+      ExitCode: z.number(),
+    }),
+    NetworkSettings: z.object({
+      Networks: z.record(z.string(), z.object({ IPAddress: z.string() })),
+    }),
+  }),
+);
+/** @param text the output of `docker container inspect` */
+export function parseInspected(text: string): readonly ContainerState[] {
+  return inspectedSchema.parse(JSON.parse(text)).map(({ Name, State, NetworkSettings }) => ({
+    name: Name.replace(/^\//, ""),
+    status: State.Status,
+    exitCode: State.ExitCode,
+    addresses: new Map(
+      Object.entries(NetworkSettings.Networks).map(([network, at]) => [network, at.IPAddress]),
+    ),
+  }));
+}

@@ -1,0 +1,31 @@
+import { docker } from "./docker.ts";
+import { labels, type NodePart } from "./parts.ts";
+
+/** A node with an engine's socket is root, on volumes of the image's own user. For any other user they do nothing. */
+export const overOthersFiles = ["CHOWN", "DAC_OVERRIDE", "FOWNER"].flatMap((name) => [
+  "--cap-add",
+  name,
+]);
+
+/**
+ * @param steps shell commands, each run only if those before it succeeded
+ * @returns their output
+ * @throws DockerError
+ */
+export function workOn(node: NodePart, steps: readonly string[]): Promise<string> {
+  const mounts = mountsOf(node);
+  const confined = ["--network", "none", "--read-only", "--cap-drop", "ALL", "--user", node.user];
+  const script = steps.join(" && ");
+  // The image carries its project's label. With it, `docker compose up` would report this container in its output.
+  const outsideProject = ["--label", `${labels.project}=`];
+  const options = [...confined, ...overOthersFiles, ...mounts, ...outsideProject];
+  return docker(["run", "--rm", ...options, node.image, "sh", "-c", script]);
+}
+
+/** All of the node's volumes, at the same mount points. */
+export function mountsOf({ volumes }: NodePart): readonly string[] {
+  return [...volumes].flatMap(([path, { name, writable }]) => [
+    "--volume",
+    `${name}:${path}${writable ? "" : ":ro"}`,
+  ]);
+}

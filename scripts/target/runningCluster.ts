@@ -1,0 +1,48 @@
+import { ChangeError } from "../lib/failure.ts";
+import { isRunning } from "../lib/identity.ts";
+import { shellWord } from "../lib/shellWord.ts";
+import type { Layout } from "./layout.ts";
+import { type ClusterRecord, readRecord } from "./record.ts";
+
+/** The command that starts, or resumes, a cluster on this directory. */
+export function startCommand(layout: Layout): string {
+  return commandOn("start", layout);
+}
+
+/** The command that stops the cluster on this directory. */
+export function stopCommand(layout: Layout): string {
+  return commandOn("stop", layout);
+}
+
+/** @throws ChangeError that says how to start a cluster, if none runs on the data directory */
+export function recordOfRunning(layout: Layout): ClusterRecord {
+  const record = readRecord(layout.record);
+  if (record === null) {
+    throw new ChangeError(
+      `there is no cluster in ${layout.dataDir}; ${startCommand(layout)} makes one`,
+    );
+  }
+  if (record.supervisor === null || !isRunning(record.supervisor)) {
+    const left = record.processes.filter(isRunning).length;
+    if (left > 0) {
+      throw new ChangeError(
+        `the starter of ${layout.dataDir} is gone, and ${left} of its processes run still; ` +
+          `${stopCommand(layout)} ends them`,
+      );
+    }
+    throw new ChangeError(
+      `nothing runs on ${layout.dataDir}; ${startCommand(layout)} starts its cluster again`,
+    );
+  }
+  return record;
+}
+
+export function commandOn(command: string, layout: Layout): string {
+  return `\`npx dstack-cluster ${command}${whereText(layout)}\``;
+}
+
+/** The option that commands need for this directory, with a space before; none for the default. */
+export function whereText({ dataDir }: Layout): string {
+  const isDefault = dataDir === `${process.cwd()}/.cluster`;
+  return isDefault ? "" : ` --data-dir ${shellWord(dataDir)}`;
+}

@@ -1,0 +1,39 @@
+import type { Member } from "../../../../node/src/runtime/memberTypes.ts";
+import type { Service } from "../../../../node/src/runtime/service.ts";
+import type { VirtualDisk } from "../system/disk.ts";
+import type { Process } from "../system/scheduler.ts";
+
+export type Machine = {
+  readonly site: number;
+  readonly disk: VirtualDisk;
+  readonly wallClock: Process["wallClock"];
+  /** The number of processes that it has started. */
+  boots: number;
+  running: Running | null;
+  /** Its journal or index was damaged, and its member has not been healthy since. */
+  isDamaged: boolean;
+  /** Its values were damaged or could not be read, or it has fetched files while another member's were. */
+  mayLackValues: boolean;
+  /** Files were damaged under the running process, which need not notice before it reads them. */
+  hasUnseenDamage: boolean;
+  /** The boot that got the first piece of a snapshot's files; null unless they are incomplete. */
+  fetchingBoot: number | null;
+  /** The newest cluster version that its next process supports. */
+  clusterVersionMax: number;
+};
+
+export type Running = {
+  readonly process: Process;
+  /** Null until the process has run for the first time. */
+  node: Node | null;
+  /** Null until it has read its disk. */
+  member: Member | null;
+  /** Called when the process ends, to break its clients' connections. */
+  readonly onEnd: Set<() => void>;
+};
+
+export type Node = {
+  readonly service: Service;
+  /** Hands over and closes the journal, as after SIGTERM. */
+  stop(): Promise<void>;
+};
