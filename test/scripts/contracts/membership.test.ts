@@ -54,25 +54,25 @@ function contractWith(others: Readonly<Record<number, Token>>) {
   return { seen, reader: membershipReader({ name: "made up", call }, `0x${"c0".repeat(20)}`) };
 }
 
-test("one call tells that none of thousands is spare", async () => {
+test("one call shows that none of thousands of tokens is spare", async () => {
   const { reader, seen } = contractWith({});
   expect(await reader.spareTokens(holder, 1)).toEqual([]);
   expect(seen.calls).toBe(1);
 });
 
-test("the search ends at as many as are needed, the newest, in the order of their ids", async () => {
+test("the search for spare tokens stops at the needed count, and returns the newest in ascending order", async () => {
   const { reader, seen } = contractWith({ 7: spare, 4990: spare, 4995: spare });
   expect(await reader.spareTokens(holder, 2)).toEqual([4_990n, 4_995n]);
   expect(seen.calls).toBeLessThan(50);
 });
 
-test("the oldest of thousands is found, by few calls at a time", async () => {
+test("the oldest of thousands of tokens is found with a bounded number of concurrent calls", async () => {
   const { reader, seen } = contractWith({ 1: spare });
   expect(await reader.spareTokens(holder, 2)).toEqual([1n]);
   expect(seen.atOnceMax).toBeLessThanOrEqual(96);
 });
 
-test("neither a revoked token is spare, nor another's that was lent to the holder", async () => {
+test("revoked and borrowed tokens are not spare", async () => {
   const { reader } = contractWith({
     10: { ...spare, revoked: true },
     11: { ...spare, holder: stranger },

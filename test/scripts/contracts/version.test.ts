@@ -35,7 +35,7 @@ test.for([
   [1, releasedBuilds()[0] as Build],
   [newestVersion, currentBuild],
 ] as const)(
-  "each contract of version %i is found, and tells its version",
+  "each contract of version %i is found, and reports its version",
   async ([version, build]) => {
     const membership = Hex.padLeft(Hex.fromNumber(version), 20);
     const terms = { chainId: 31_337, owner: developer, writer: membership };
@@ -58,7 +58,7 @@ test.for([
   },
 );
 
-test("a contract of a later release is refused, with what to do", async () => {
+test("a contract of a later release is refused, with a remedy", async () => {
   const later = `0x${"1a".repeat(20)}`;
   // Answers every call with 99.
   await anvil.rpc("anvil_setCode", [later, "0x60635f5260205ff3"]);
@@ -67,7 +67,7 @@ test("a contract of a later release is refused, with what to do", async () => {
   );
 });
 
-test("the list of workloads stays at the address at which released nodes read it", () => {
+test("the workloads contract keeps the address at which released nodes read it", () => {
   expect(encodeCreation(workloadsBytecode, Hex.padLeft("0x", 32)).address).toBe(workloadsContract);
 });
 

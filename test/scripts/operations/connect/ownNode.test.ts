@@ -48,7 +48,7 @@ async function open(rootPassword: string | null) {
   return { put, asRoot: client({ store }, "root").ask };
 }
 
-test("it may write its own keys from the start, and others by a role", async () => {
+test("the members' app can write its own keys from the start, and other keys through a role", async () => {
   const { put, asRoot } = await open("");
   expect(await put("/members/app/leader")).toBe("stored");
   for (const key of ["/members/app", "/members/app0", "shop"]) {
@@ -65,7 +65,7 @@ test("it may write its own keys from the start, and others by a role", async () 
   expect(await put("shop")).toBe("stored");
 });
 
-test("it signs in once permissions are on, and again when its certificate is revoked", async () => {
+test("connect --own signs in once permissions are on, and again when its certificate is revoked", async () => {
   const { put, asRoot } = await open(null);
   expect(await put("shop")).toBe("stored");
   await asRoot("etcdserverpb.Auth/UserAdd", { name: "root", options: { no_password: true } });
@@ -77,7 +77,7 @@ test("it signs in once permissions are on, and again when its certificate is rev
   await signedIn();
 });
 
-test("a secret follows from the app and its name alone", async () => {
+test("a secret depends only on the app and the secret's name", async () => {
   async function secret(agent: string | undefined, name: string): Promise<string> {
     await writeSecrets({ agent, secrets: [name], secretsDir });
     return readFile(join(secretsDir, name), "utf8");

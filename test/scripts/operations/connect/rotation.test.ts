@@ -8,7 +8,7 @@ function start() {
   return { reports, check, isLeftOut };
 }
 
-test("an unhealthy member is left out at once, loses its connections at the second failure, and is taken back", () => {
+test("an unhealthy member is excluded at once, loses its connections at the second failure, and returns when healthy", () => {
   const { reports, check, isLeftOut } = start();
   expect(check("no leader", null)).toEqual([]);
   expect([isLeftOut("a"), isLeftOut("b")]).toEqual([true, false]);
@@ -21,7 +21,7 @@ test("an unhealthy member is left out at once, loses its connections at the seco
   ]);
 });
 
-test("an election ends no connections, even if members recover one after another", () => {
+test("an election closes no connections, even if members recover one after another", () => {
   const { reports, check } = start();
   const rounds = [
     check("no leader", null),

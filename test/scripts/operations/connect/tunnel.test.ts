@@ -69,20 +69,20 @@ async function answerTo(client: ReturnType<typeof connect>): Promise<string> {
 
 const unasked = () => expect.unreachable("nobody had started anew");
 
-test("connections go to one member after the other, in the protocol that the client speaks", async () => {
+test("connections go to members round-robin, with the client's HTTP version", async () => {
   const [a, b] = [await startMember("a"), await startMember("b")];
   const say = await open([a, b], unasked);
   const answers = [await answerTo(say("GET /")), await answerTo(say("PRI * HTTP/2.0"))];
   expect(answers.sort()).toEqual(["a h2 PRI * HTTP/2.0", "b http/1.1 GET /"]);
 });
 
-test("a member that is gone is passed over", async () => {
+test("an unreachable member is skipped", async () => {
   const [a, gone] = [await startMember("a"), { endpoint: "https://127.0.0.1:1", pin: "" }];
   const say = await open([a, gone], unasked);
   for (const words of ["1", "2"]) expect(await answerTo(say(words))).toBe(`a http/1.1 ${words}`);
 });
 
-test("who has another key hears nothing until it is verified", async () => {
+test("a member with a new TLS key receives nothing until it is verified", async () => {
   const a = await startMember("a");
   let found: readonly Member[] = [];
   const say = await open([{ ...a, pin: "sha256//of another start" }], async () => ({
@@ -95,7 +95,7 @@ test("who has another key hears nothing until it is verified", async () => {
   expect(await answerTo(say("secret"))).toBe("a http/1.1 secret");
 });
 
-test("who passes no longer loses its connections; where nobody can tell, all stay", async () => {
+test("a member that fails verification loses its connections, but an unavailable verifier closes none", async () => {
   const [a, b] = [await startMember("a"), await startMember("b")];
   const restarted = { ...b, pin: "sha256//of another start" };
   let looks = 0;
@@ -117,7 +117,7 @@ test("who passes no longer loses its connections; where nobody can tell, all sta
   expect(await answerTo(say("6"))).toBe("b http/1.1 6");
 });
 
-test("members are shown the certificate that the files hold now, until it ends", async () => {
+test("the tunnel presents the current client certificate, until it expires", async () => {
   const directory = temporaryFolder();
   const files = { cert: join(directory, "c.pem"), key: join(directory, "k.pem") };
   const authority = await createAuthority();

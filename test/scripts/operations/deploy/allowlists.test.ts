@@ -28,19 +28,19 @@ test.each<readonly [change: Partial<Allowlists>, expected: string]>([
   [{ allowAnyDevice: false, devices: [hashOf("d2")] }, `--device ${hashOf("d1")}`],
   [{ restrictsOsImages: true, osImages: [hashOf("06")] }, `--os-image ${hashOf("05")}`],
   [{ composeHashes: [hashOf("c2")] }, `--compose-hash ${hashOf("c1")}`],
-])("%j would lose a member that runs something else", (change, expected) => {
+])("the change %j would remove a member that runs something else", (change, expected) => {
   expect(losses(change)).toEqual([
     `node1 would be removed for what it runs: expected ${expected} as well`,
   ]);
 });
 
-test("lists that get longer, or keep what runs, lose nobody", () => {
+test("allowlists that grow, or still allow what runs, remove no member", () => {
   expect(losses({ composeHashes: [...open.composeHashes, hashOf("c3")] })).toEqual([]);
   expect(losses({ allowAnyDevice: false, devices: [hashOf("d1")] })).toEqual([]);
   expect(losses({ restrictsOsImages: true, osImages: [hashOf("05")] })).toEqual([]);
 });
 
-test("a member that does not tell what it runs may be lost by a shorter list, and by no other", () => {
+test("a member that does not report what it runs is at risk only if an allowlist gets shorter", () => {
   const silent = { name: "node2", runs: { unknown: "no answer" } };
   expect(findMembersAtRisk(open, open, [silent])).toEqual([]);
   expect(findMembersAtRisk({ ...open, composeHashes: [] }, open, [silent])).toEqual([

@@ -51,7 +51,7 @@ async function callsOf(
   return stdout.trimEnd().split("\n");
 }
 
-test("an environment has all that the hash allows, in its order; no repository takes it", async () => {
+test("a member's environment file lists all allowed variables in order, and is ignored by git", async () => {
   const folder = await written(31_337);
   expect(await readFile(join(folder, "node1.env"), "utf8")).toBe(
     "ENDPOINT=https://{instanceId}-8080s.{gatewayDomain}\n" +
@@ -62,7 +62,7 @@ test("an environment has all that the hash allows, in its order; no repository t
   expect(await readFile(join(folder, ".gitignore"), "utf8")).toBe("*.env\n");
 });
 
-test("another gateway replaces the former one and fills what is empty; a person's own is kept", async () => {
+test("a new gateway replaces the previous one and fills empty values, but keeps the user's own", async () => {
   const folder = await written(31_337);
   const file = join(folder, "node1.env");
   const next = async (before: string) => {
@@ -77,14 +77,14 @@ test("another gateway replaces the former one and fills what is empty; a person'
   expect(await next("GATEWAY_DOMAIN=my.example\n")).toBe("GATEWAY_DOMAIN=my.example\n");
 });
 
-test("its addresses are the defaults of the compose file", async () => {
+test("the generated addresses match the defaults of the compose file", async () => {
   const environment = await readFile(join(await written(31_337), "node1.env"), "utf8");
   const composeFile = await readFile("compose/dstack.yaml", "utf8");
   const [, endpoint = ""] = /^ENDPOINT=(.*)$/m.exec(environment) ?? [];
   expect(composeFile).toContain(`\${ENDPOINT:-${endpoint}}`);
 });
 
-test("a host of one's own gets the file as it is, and the contract as app id", async () => {
+test("vmm.sh passes app-compose.json unchanged, and the contract as app id", async () => {
   const folder = await written(31_337);
   const env = { OS_IMAGE: "dstack-0.5.8", KMS_URL: "https://kms", GATEWAY_URL: "https://gate" };
   expect(await callsOf(folder, "vmm.sh", env)).toEqual([
@@ -107,19 +107,22 @@ test("the CVM is large enough for the limits, unless variables choose its size",
   ]);
 });
 
-test.each(["vmm.sh", "phala.sh"])("%s names what a member's file lacks", async (script) => {
-  const none = await written(8_453, { gateway: null });
-  await expect(callsOf(none, script)).rejects.toThrow(/error: node1.env: ENDPOINT is not set/);
-  const keyed = await written(8_453, { values: { RPC_URLS: "https://a.example/{key}" } });
-  await expect(callsOf(keyed, script)).rejects.toThrow(/error: node1.env: RPC_KEYS is not set/);
-  const file = join(keyed, "node1.env");
-  const full = (await readFile(file, "utf8")).replace("RPC_KEYS=", "RPC_KEYS=secret");
-  await writeFile(file, full.replace(/^GATEWAY_DOMAIN=.*$/m, "GATEWAY_DOMAIN="));
-  await expect(callsOf(keyed, script)).rejects.toThrow(/node1.env: GATEWAY_DOMAIN is not set/);
-});
+test.each(["vmm.sh", "phala.sh"])(
+  "%s names the variable that a member's file lacks",
+  async (script) => {
+    const none = await written(8_453, { gateway: null });
+    await expect(callsOf(none, script)).rejects.toThrow(/error: node1.env: ENDPOINT is not set/);
+    const keyed = await written(8_453, { values: { RPC_URLS: "https://a.example/{key}" } });
+    await expect(callsOf(keyed, script)).rejects.toThrow(/error: node1.env: RPC_KEYS is not set/);
+    const file = join(keyed, "node1.env");
+    const full = (await readFile(file, "utf8")).replace("RPC_KEYS=", "RPC_KEYS=secret");
+    await writeFile(file, full.replace(/^GATEWAY_DOMAIN=.*$/m, "GATEWAY_DOMAIN="));
+    await expect(callsOf(keyed, script)).rejects.toThrow(/node1.env: GATEWAY_DOMAIN is not set/);
+  },
+);
 
 test.each(["a#b", "a b", "a\\", "a'b", '#"', '"a#b"', "'a b'", '"ab"'])(
-  "no machine starts with the password %s, which would arrive as another",
+  "no CVM starts with the password %s, which would arrive altered",
   async (password) => {
     const folder = await written(31_337);
     const file = join(folder, "node1.env");
@@ -160,7 +163,7 @@ test("if Phala Cloud refuses the app, the script names the wait for finality", a
   await expect(refused).rejects.toThrow(/some 20 minutes after it was mined.*doctor --wait/s);
 });
 
-test("Phala Cloud gets the compose file where it has a KMS, and says which hash it made of it", async () => {
+test("phala.sh deploys the compose file on chains with Phala's KMS, and prints the resulting hash", async () => {
   const folder = await written(8_453);
   const [deployed, asked] = await callsOf(folder, "phala.sh");
   expect(deployed).toContain(`--custom-app-id ${contract} --kms base`);

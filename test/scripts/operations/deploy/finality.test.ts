@@ -42,7 +42,7 @@ beforeAll(async () => {
 
 afterAll(() => anvil?.stop());
 
-test("doctor doubts a new contract until it is final, and says how long a change takes", async () => {
+test("doctor warns about a new contract until it is final, and reports how long a change takes", async () => {
   expect(await verdict()).toMatchObject({
     result: "doubtful",
     found: expect.stringContaining("not final yet"),
@@ -69,7 +69,7 @@ test("deploy waits until the hash that it allowed is final, and not when nothing
   expect(await main(args)).toMatchObject({ exitCode: 0 });
 });
 
-test("an endpoint without old states is waited on by its blocks, and a wait has an end", async () => {
+test("the wait for finality uses block numbers if the endpoint lacks old states, and times out", async () => {
   await main([...options, "--no-wait", "--compose-hash", hashOf("c2")]);
   const forgetful: Endpoint = {
     name: "rpc 1",

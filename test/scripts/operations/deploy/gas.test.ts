@@ -7,7 +7,7 @@ import {
 
 const gwei = 10n ** 9n;
 
-test("no price is believed at which a node could not register within its own bound", () => {
+test("a gas price is refused if a node could not register within its cost limit", () => {
   expect(transactionCostMax({})).toBe(10n ** 17n);
   requireAffordable(250n * gwei, {});
   expect(() => requireAffordable(250n * gwei + 1n, {})).toThrow(/expected at most 250, for which/);

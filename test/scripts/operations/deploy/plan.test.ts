@@ -84,7 +84,7 @@ function chainSigner(
 }
 const hex = (value: bigint | number) => `0x${value.toString(16)}`;
 
-test("no step costs more than the plan says, nor a third of it, and none is missing after them", async () => {
+test("each step uses between a third and all of its planned gas, and the plan is complete", async () => {
   const wanted = await wantedNow();
   const { steps, problems } = await missing(wanted);
   expect(problems).toEqual([]);
@@ -98,7 +98,7 @@ test("no step costs more than the plan says, nor a third of it, and none is miss
   expect(await missing(wanted)).toEqual({ steps: [], refusals: [], problems: [], later: [] });
 });
 
-test("whoever is interrupted after any step goes on with the next one", async () => {
+test("a deployment that is interrupted after any step resumes with the next one", async () => {
   const wanted = await wantedNow();
   let { steps } = await missing(wanted);
   while (steps.length > 0) {
@@ -109,7 +109,7 @@ test("whoever is interrupted after any step goes on with the next one", async ()
   }
 });
 
-test("another release adds its compose hash, and only --prune takes the old one off", async () => {
+test("a new release adds its compose hash, and only --prune removes the old one", async () => {
   const wanted = await wantedNow();
   const whatOf = async (each: DesiredState) => (await missing(each)).steps.map(({ what }) => what);
   await sendSteps(rpc, (await missing(wanted)).steps, { signer: chainSigner(), tell });
@@ -135,7 +135,7 @@ test("a spare token is lent before another is minted", async () => {
   ]);
 });
 
-test("a token of a member that was replaced is taken back, and lent anew", async () => {
+test("a replaced member's token is taken back and lent again", async () => {
   const wanted = await wantedNow();
   const { deployment } = wanted;
   const [old, next] = [walletOf("a1"), walletOf("a3")];
@@ -152,7 +152,7 @@ test("a token of a member that was replaced is taken back, and lent anew", async
   expect(await missing(replaced)).toMatchObject({ steps: [], later: [] });
 });
 
-test("what another owner has to do is left to it", async () => {
+test("steps that another owner must send are left to that owner", async () => {
   const wanted = await wantedNow();
   const other = walletOf("0f");
   const found = await readChain(rpc, wanted, { isDeployed: false, owner: other });
@@ -163,7 +163,7 @@ test("what another owner has to do is left to it", async () => {
   expect(after.map(({ by }) => by)).toEqual(left.map(() => owner));
 });
 
-test("that no device may run it is a problem; an OS image that the KMS refuses is not added", async () => {
+test("an empty device list is reported, and an OS image that the KMS refuses is not added", async () => {
   const { deployment, ...wanted } = await wantedNow();
   const poor = { ...deployment, devices: [], osImages: [hashOf("05")] };
   expect(await missing({ ...wanted, deployment: poor })).toMatchObject({
@@ -172,7 +172,7 @@ test("that no device may run it is a problem; an OS image that the KMS refuses i
   });
 });
 
-test("a member that came back with another wallet has its old self removed, once", async () => {
+test("a member that returns with a new wallet has its old wallet removed once", async () => {
   const { deployment, ...wanted } = await wantedNow();
   const [old, other] = [walletOf("a1"), walletOf("a2")];
   const replaced = { ...deployment, members: { node1: other }, lost: [old] };
@@ -191,7 +191,7 @@ test("a member that came back with another wallet has its old self removed, once
   expect(whatOf([])).toEqual(whatOf([old]).filter((what) => !what.startsWith("ask")));
 });
 
-test("a member's removal is asked for by its token's holder, whoever owns the contract", async () => {
+test("a member's removal is requested by its token's holder, regardless of the contract's owner", async () => {
   const { deployment, ...wanted } = await wantedNow();
   const [old, holder] = [walletOf("a1"), walletOf("0d")];
   const gone = { ...wanted, deployment: { ...deployment, lost: [old] } };
@@ -206,7 +206,7 @@ test("a member's removal is asked for by its token's holder, whoever owns the co
   expect(steps.find(({ what }) => what.startsWith("ask"))?.by).toBe(holder);
 });
 
-test("no vote is asked for a token while a member that has one is being removed", async () => {
+test("no vote to mint a token is proposed while a member that has one is being removed", async () => {
   const { deployment, ...wanted } = await wantedNow();
   const [old, next, other, holder] = ["a1", "a2", "b1", "0d"].map(walletOf) as [
     ...[Address, Address, Address, Address],
@@ -250,7 +250,7 @@ test("no vote is asked for a token while a member that has one is being removed"
   expect(last.steps).toEqual([removal, ["mint token 3, for node2", timelock]]);
 });
 
-test("a creation that leaves no contract stops all that would follow it", async () => {
+test("a creation that leaves no contract stops all later steps", async () => {
   const wanted = await wantedNow();
   const { steps } = await missing(wanted);
   const elsewhere = steps.map((step) =>

@@ -11,7 +11,7 @@ const unknown = AbiError.encode(
 const phase = AbiError.fromAbi(clusterGovernorAbi, "GovernorUnexpectedProposalState");
 const expecting = (bits: number) => `0x${bits.toString(16).padStart(64, "0")}` as const;
 
-test("the governor's refusals are told by name, and a proposal's phase in words", () => {
+test("the governor's errors are reported by name, and a proposal's phase in words", () => {
   const told = (data: string) =>
     describeTransactionError(new RpcRefusal(3, "custom error 0x", data));
   expect(told(unknown)).toBe("the contract refused: GovernorNonexistentProposal(99)");

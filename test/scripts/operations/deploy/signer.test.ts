@@ -41,14 +41,14 @@ const secondAccount = async () => (await anvil.rpc<readonly Address[]>("eth_acco
 const payMyself = () =>
   anvil.rpc("eth_sendTransaction", [{ from: account, to: account, value: "0x1" }]);
 
-test("whatever the account sends after it was looked at stops a deployment, which can go on", async () => {
+test("another transaction from the account stops a deployment, which can then be resumed", async () => {
   const { send } = await signerAt();
   await payMyself();
   await expect(send()).rejects.toThrow("cannot pay: the account has sent something else meanwhile");
   expect(await (await signerAt()).send()).toBe("sent");
 });
 
-test("an account with a transaction under way is not used: it may be the same one", async () => {
+test("an account with a pending transaction is refused, because it may be the same step", async () => {
   await anvil.rpc("evm_setAutomine", [false]);
   onTestFinished(() => anvil.rpc<void>("evm_setAutomine", [true]));
   await payMyself();
@@ -57,12 +57,12 @@ test("an account with a transaction under way is not used: it may be the same on
   await signerAt();
 });
 
-test("no more is bid than was shown", async () => {
+test("the gas price bid never exceeds the one that was shown", async () => {
   const { send } = await signerAt(1n);
   await expect(send()).rejects.toThrow(/^cannot pay: .*fee/);
 });
 
-test("a keystore signs each transaction as it was planned, and one after the other", async () => {
+test("a keystore signs each transaction as planned, in order", async () => {
   const { options } = await importKeystore(temporaryFolder());
   const [, keystore = "", , passwordFile = ""] = options;
   const { send } = await signerAt(10n * gwei, { keystore, passwordFile });
@@ -77,14 +77,14 @@ test("a keystore signs each transaction as it was planned, and one after the oth
 test.each<Partial<SignerOptions>>([
   { account: "operator", ledger: true },
   { unlocked: wallet, calldata: true },
-])("%j is refused: one signs", async (both) => {
+])("the options %j are refused, because only one signer is allowed", async (both) => {
   const chain = { rpc: rpcEndpoint(anvil.url, 0, patienceMs), priceMax: gwei };
   await expect(openSigner({ ...nobody, ...both }, chain)).rejects.toThrow(
     / and --\w+: expected one/,
   );
 });
 
-test("without a terminal to ask for a password, the option for it is named", async () => {
+test("a keystore without a terminal fails with an error that names --password-file", async () => {
   const { options } = await importKeystore(temporaryFolder());
   const [option = "", path = ""] = options;
   const args = ["scripts/main.ts", "deploy", "--rpc", anvil.url, option, path];
@@ -96,7 +96,7 @@ test("without a terminal to ask for a password, the option for it is named", asy
   expect(await text(child.stderr)).toMatch(/no terminal to ask .*: expected --password-file\n$/);
 });
 
-test("a password file with a byte-order mark is named as the fault", async () => {
+test("a password file with a byte-order mark is reported as the cause", async () => {
   const { options } = await importKeystore(temporaryFolder());
   const [, keystore = "", , passwordFile = ""] = options;
   await writeFile(passwordFile, "\ufeffsecret", "utf16le");

@@ -47,7 +47,7 @@ async function folderOfTwo(): Promise<string> {
   return folder;
 }
 
-test("a node that is reached tells its wallet; one behind a gateway waits for its instance id", async () => {
+test("a reachable node reports its wallet, and a node behind a gateway needs its instance id", async () => {
   status = { node: { wallet: walletOf("a1") } };
   const { members, unknown } = await find(null);
   expect(members).toEqual({ node1: walletOf("a1"), node2: null });
@@ -59,7 +59,7 @@ test("a node that is reached tells its wallet; one behind a gateway waits for it
   });
 });
 
-test("an instance id that leads nowhere yet says what its member's file lacks", async () => {
+test("an instance id without a URL reports what the member's file lacks", async () => {
   const folder = temporaryFolder();
   await writeFile(join(folder, "node1.env"), "ENDPOINT=https://{instanceId}.{gatewayDomain}\n");
   const { unknown } = await find(null, { node1: instance }, folder);
@@ -68,7 +68,7 @@ test("an instance id that leads nowhere yet says what its member's file lacks", 
   );
 });
 
-test("a known wallet stays unless it is asked about, or another is given", async () => {
+test("a known wallet is kept unless an instance id or another wallet is given", async () => {
   status = { node: { wallet: walletOf("a2") } };
   const node1 = async (given?: string) =>
     Object.values((await find(walletOf("a1"), given ? { node1: given } : {})).members)[0];
@@ -77,7 +77,7 @@ test("a known wallet stays unless it is asked about, or another is given", async
   expect(await node1(walletOf("a3"))).toBe(walletOf("a3"));
 });
 
-test("a node that does not tell keeps the wallet that it was known by", async () => {
+test("a node that reports no wallet keeps its known one", async () => {
   status = { node: { wallet: null }, waitingFor: "the guest agent: no answer" };
   expect(await find(walletOf("a1"), { node1: instance })).toMatchObject({
     members: { node1: walletOf("a1") },
@@ -87,7 +87,7 @@ test("a node that does not tell keeps the wallet that it was known by", async ()
   });
 });
 
-test("what no account can be is no wallet: it would spoil the folder", async () => {
+test("a malformed wallet address is not stored", async () => {
   status = { node: { wallet: "0xA1" } };
   expect(await find(null)).toMatchObject({
     members: { node1: null },
@@ -95,7 +95,7 @@ test("what no account can be is no wallet: it would spoil the folder", async () 
   });
 });
 
-test("one wallet is no two members", async () => {
+test("two members cannot have the same wallet", async () => {
   status = { node: { wallet: walletOf("a1") } };
   const twice = find(null, { node2: walletOf("a1") });
   await expect(twice).rejects.toThrow(

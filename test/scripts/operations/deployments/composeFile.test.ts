@@ -91,7 +91,7 @@ test("each service becomes a deployment, after those that it depends on", () => 
   ]);
 });
 
-test("a plain service has no field that members of e48c7c7e cannot read", () => {
+test("a plain service has no field that members of version 0.1.0 cannot read", () => {
   const [plain] = deploymentsIn({ services: { web: { image: "web:1", entrypoint: null } } });
   expect(JSON.stringify(plain)).not.toMatch(/entrypoint|executable|volumes|stopGraceMs/);
 });
@@ -118,7 +118,7 @@ test.each([
   expect(() => deploymentsIn({ services })).toThrow(why);
 });
 
-test("what a Compose file leaves out is dropped, but not what it cannot say, and the diff shows it", async () => {
+test("settings that a Compose file omits are dropped unless it cannot express them, and the diff shows it", async () => {
   const spec = deploymentSpec.parse({
     image: "web:1",
     entrypoint: ["old"],

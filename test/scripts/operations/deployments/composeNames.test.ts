@@ -11,14 +11,14 @@ test.each([
   [{ env: { PEERS: "a:1,db:5432" } }, "PEERS"],
   [{ env: { PGHOST: "db" } }, "PGHOST"],
   [{ command: ["--store", "db:5432"] }, "its command"],
-])("another service's name as a host is pointed out: %j", (settings, place) => {
+])("another service's name used as a host causes a warning: %j", (settings, place) => {
   expect(warningsOf({ ...settings, uses: ["db"] })).toContain(
     `  web has the host db in ${place}, and will not reach it.`,
   );
 });
 
 test.each(["db", "db.cluster:9000", "http://db.cluster", "postgres://db:1234@other/db", "my-db:1"])(
-  "%s does not have that host",
+  "the value %s is not taken for that host",
   (VALUE) => {
     expect(warningsOf({ env: { VALUE }, uses: ["db"] })).toEqual([]);
   },

@@ -24,7 +24,7 @@ function judge(its: object) {
   return { results: steps.map(({ result }) => result), count };
 }
 
-test("an image counts by its digest, whatever it is called, and other deployments do not", () => {
+test("a replica counts by its image's digest, whatever the name, and other deployments do not count", () => {
   const other = { replica: "web-2/9-0", image: "sha256:2", digests: [], template };
   expect(judge({ runs: [run, other] })).toEqual({ results: ["ok"], count: 1 });
   expect(judge({ runs: [other] })).toEqual({ results: ["ok"], count: 0 });
@@ -55,7 +55,7 @@ test.each([
     ],
   ],
   ["names no member", []],
-])("an answer that %s is none", async (_, members) => {
+])("a response that %s is refused", async (_, members) => {
   const text = async () => JSON.stringify({ desired: {}, members });
   const steps = await examineDeployment({ text }, "web", {} as Held);
   expect(steps).toEqual([expect.objectContaining({ result: "failed", step: "answer" })]);

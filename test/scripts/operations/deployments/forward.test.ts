@@ -27,14 +27,14 @@ async function open(look: () => Promise<readonly string[]>) {
   };
 }
 
-test("connections go to one replica after the other, and past those that take none", async () => {
+test("connections go to replicas round-robin, and skip those that refuse", async () => {
   const urls = [await startReplica("a"), gone, await startReplica("b")];
   const say = await open(async () => urls);
   const answers = [await say("1"), await say("1"), await say("1"), await say("1")];
   expect(new Set(answers)).toEqual(new Set(["a heard 1", "b heard 1"]));
 });
 
-test("it follows replicas that move; while nobody can tell where, it goes on with those it knows", async () => {
+test("forwarding follows replicas that move, and keeps the known ones while the cluster is unreachable", async () => {
   const [a, b] = [await startReplica("a"), await startReplica("b")];
   let look = async (): Promise<readonly string[]> => [a];
   const say = await open(() => look());
@@ -54,7 +54,7 @@ test("it follows replicas that move; while nobody can tell where, it goes on wit
 test.each([
   [{ port: 80, published: null }, "it has 8000, 9000"],
   [{ port: 8080, published: 8000 }, "it has 8000, 9000"],
-])("a port that it does not have is refused: %j", async (port, why) => {
+])("a port that the deployment does not have is refused: %j", async (port, why) => {
   const spec = { ports: [{ port: 8000 }, { port: 9000 }] };
   const cluster = { call: async () => ({ spec, replicas: [] }) } as unknown as Cluster;
   await expect(forward(cluster, { name: "web", port })).rejects.toThrow(why);

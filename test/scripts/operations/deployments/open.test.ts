@@ -5,7 +5,7 @@ import { certify } from "../../../../node/src/transport/certificate.ts";
 import { openCluster } from "../../../../scripts/operations/deployments/open.ts";
 import { listenLocally } from "../../../support/servers.ts";
 
-test("a member with its own certificate is not asked again, and the error leads to connect", async () => {
+test("a member with a self-signed certificate is not retried, and the error suggests connect", async () => {
   const keys = generateKeyPairSync("ec", { namedCurve: "P-256" });
   const key = keys.privateKey.export({ type: "pkcs8", format: "pem" });
   const server = createServer({ key, cert: certify(keys, "127.0.0.1") });

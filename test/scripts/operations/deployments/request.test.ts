@@ -24,7 +24,7 @@ function clusterWith(spec: object | null) {
 
 const wanted = { name: "web", settings: { image: "web:2", resources: { cpu: 1 } }, secrets: {} };
 
-test("one that exists is sent what was said alone, and keeps the rest", async () => {
+test("an existing deployment is sent only the given settings, and keeps the rest", async () => {
   const before = deploymentSpec.parse({
     image: "web:1",
     replicas: 3,
@@ -38,7 +38,7 @@ test("one that exists is sent what was said alone, and keeps the rest", async ()
   expect([...kept].sort()).toEqual(["env", "ports", "replicas", "resources.memoryMb"]);
 });
 
-test("a check may ask a port that is there already", async () => {
+test("a health check may use a port that the deployment already has", async () => {
   const before = deploymentSpec.parse({ image: "web:1", ports: [{ port: 80 }] });
   const settings = { image: "web:2", health: { kind: "tcp", port: 80 } } as const;
   const { body } = await requestFor(clusterWith(before), { ...wanted, settings });
@@ -53,14 +53,14 @@ test.each([
   [["Web:1"], "image: expected an image, such as"],
   [["web:1", "--capability", "SYS_ADMIN"], "capabilities.0: expected"],
   [["web:1", "--name", "Web"], "name: expected a name"],
-])("what cannot be is refused before anything is sent: %j", async (args, reason) => {
+])("an invalid spec is refused before anything is sent: %j", async (args, reason) => {
   const { image, ...given } = parseImageOptions(args);
   const [first = wanted] = await wantedOf(image, given);
   const asked = requestFor(clusterWith(null), first);
   await expect(asked).rejects.toThrow(reason);
 });
 
-test("a new one keeps nothing, and has its secrets sealed", async () => {
+test("a new deployment keeps no settings, and has its secrets sealed", async () => {
   const { whole, kept } = await requestFor(clusterWith(null), { ...wanted, secrets: { A: "1" } });
   expect([whole, kept]).toEqual([{ ...wanted.settings, sealedEnv: "sealed" }, []]);
 });

@@ -13,7 +13,7 @@ test.each([
   ["0 of 3 new, 3 old", [old, old, old, { ...well, state: "unhealthy" }]],
   ["2 of 3 new, 1 old", [well, well, old]],
   ["0 of 3, 1 done, 1 failed", [done, { ...done, exitCode: 1 }]],
-])("%s are healthy, as a person is told", (expected, replicas) => {
+])('the health summary reads "%s"', (expected, replicas) => {
   const spec = { replicas: 3, image: "web:3", command: [], policy: { restart: "never" } };
   const its = { name: "web", generation: 7, image: "web:3", waiting: null, urls: [] };
   const shown = { ...its, spec, replicas } as unknown as Shown;
@@ -21,7 +21,7 @@ test.each([
   expect(textOf(shown, names)).toContain(`healthy: ${expected}\n`);
 });
 
-test("one that has ended shows its exit code, and whether that is all there was to do", () => {
+test("an exited replica shows its exit code, and whether it is done", () => {
   const spec = { replicas: 2, image: "web:3", command: [], policy: { restart: "never" } };
   const replicas = [done, { ...done, member: "0xb", exitCode: 3 }];
   const its = { name: "web", generation: 7, image: "web:3", waiting: null, urls: [] };
@@ -33,12 +33,12 @@ test("one that has ended shows its exit code, and whether that is all there was 
 test.each([
   [{ entrypoint: ["anvil"], command: ["--host", "a b"] }, "runs: anvil --host 'a b'"],
   [{ command: ["anvil"] }, "runs: the image's entrypoint, if it has one, with anvil"],
-])("what a replica runs is shown: %j", (spec, line) => {
+])("a replica's command is shown: %j", (spec, line) => {
   const shown = { name: "web", image: "web:3", waiting: null, replicas: [], spec };
   expect(textOf(shown as unknown as Shown, names)).toContain(line);
 });
 
-test("fronts, the deployments that it uses, and the room of its volumes are shown", () => {
+test("fronts, used deployments and volumes are shown", () => {
   const volumes = [{ name: "data", path: "/data" }];
   const spec = { command: [], front: [{ at: 9_000, port: 80 }], uses: ["api"], volumes };
   const shown = { name: "web", image: "web:3", waiting: null, replicas: [], spec };

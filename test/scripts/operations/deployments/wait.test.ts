@@ -33,7 +33,7 @@ async function waitFor(timeoutMs: number, ...looks: readonly object[]) {
   return { problem, said };
 }
 
-test("it tells each change once, and ends when all are healthy and none is an old one", async () => {
+test("the wait reports each change once, and ends when all replicas are new and healthy", async () => {
   const old = { ...replica, id: "3-0", generation: 3, state: "healthy" };
   const [starting, healthy] = ["starting", "healthy"].map((state) => ({ ...replica, state }));
   const { problem, said } = await wait(
@@ -50,7 +50,7 @@ test("it tells each change once, and ends when all are healthy and none is an ol
   ]);
 });
 
-test("without an engine at any member it ends at once, with the remedy", async () => {
+test("the wait ends at once, with a remedy, if no member has a container engine", async () => {
   const waiting = "no member can: it has no container engine (DOCKER_SOCKET)";
   const look = { image: null, waiting, replicas: [] };
   expect((await wait(look, { replicas: [{ ...replica, state: "healthy" }] })).problem).toBe(
@@ -59,12 +59,12 @@ test("without an engine at any member it ends at once, with the remedy", async (
   expect(adviceFor({ ...shop, ...look } as unknown as Shown)).toContain("compose/workloads.yaml");
 });
 
-test("nobody is sent to the logs of what never ran", () => {
+test("the advice does not suggest logs if no replica ever ran", () => {
   const replicas = [{ ...replica, state: "exited", exitCode: null }];
   expect(adviceFor({ ...shop, replicas } as unknown as Shown)).not.toContain("logs");
 });
 
-test("one that fails again and again is waited for no more, and says why", async () => {
+test("the wait ends with the reason if a replica fails repeatedly", async () => {
   const exited = { ...replica, state: "exited", reason: "it ended with 1: no such table" };
   const { problem } = await wait(
     { replicas: [exited] },
@@ -79,7 +79,7 @@ test.each([
   ["never", 1, "9-0 at node2: exited, no rows"],
   ["never", null, "9-0 at node2: exited, no rows"],
 ])(
-  "with restart: %s, one that has ended with %j has this problem: %j",
+  "a replica with restart: %s that exited with %j gives the problem %j",
   async (restart, exitCode, expected) => {
     const exited = { ...replica, state: "exited", exitCode, reason: "no rows" };
     const { problem } = await wait({ replicas: [exited], spec: { ...spec, policy: { restart } } });
@@ -87,7 +87,7 @@ test.each([
   },
 );
 
-test("whose time is up has the reason of one that fails, whatever came after it and beside it", async () => {
+test("a timeout reports the failing replica's reason", async () => {
   const failing = { ...replica, state: "unhealthy", reason: "port 80: no answer" };
   const well = { ...replica, id: "9-1", state: "healthy" };
   const { problem } = await waitFor(
@@ -103,7 +103,7 @@ test.each([
   ["never", 1, null, "Nothing starts it again."],
   ["always", 1, "shop:1", "by `dstack-cluster deployment rollback shop`, or end it by"],
 ])(
-  "with restart: %s, exit code %i and %j before it, a person is told: %s",
+  "the advice for restart: %s, exit code %i and previous image %j contains: %s",
   (restart, exitCode, formerImage, expected) => {
     const replicas = [{ ...replica, state: "exited", exitCode }];
     const its = { ...shop, name: "shop", spec: { policy: { restart } }, replicas, formerImage };

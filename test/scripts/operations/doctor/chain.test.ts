@@ -37,14 +37,14 @@ function endpoint(name: string, habits: Habits = {}): Endpoint {
 const look = async (endpoints: readonly Endpoint[]) =>
   (await lookAtChain(endpoints, 2, 0)).map(({ check, result, found }) => [result, check, found]);
 
-test("endpoints that agree are well, also where they forget old states", async () => {
+test("endpoints that agree pass, even if they lack old states", async () => {
   const [one, , agreement, clock] = await look([endpoint("a", { forgets: true }), endpoint("b")]);
   expect(one).toEqual(["well", "a", expect.stringMatching(/keeps recent states, which is enough/)]);
   expect(agreement).toEqual(["well", "endpoints", "2 of 2 that answer agree, 2 must"]);
   expect(clock).toEqual(["well", "clock", expect.stringMatching(/^the newest block is \d s old$/)]);
 });
 
-test("one on another fork is doubtful; without a quorum that agrees the cluster is ill", async () => {
+test("an endpoint on another fork is a warning, and no agreeing quorum is a failure", async () => {
   const [a, b, other] = [endpoint("a"), endpoint("b"), endpoint("c", { fork: "x" })];
   expect((await look([a, b, other]))[3]?.[0]).toBe("doubtful");
   expect((await look([a, other]))[2]).toEqual([
@@ -52,7 +52,7 @@ test("one on another fork is doubtful; without a quorum that agrees the cluster 
   ]);
 });
 
-test("one that lags, and one that refuses calls, are doubtful", async () => {
+test("an endpoint that lags or refuses calls is a warning", async () => {
   const late = endpoint("late", { newest: 199_990 });
   const [, , agreement] = await look([endpoint("a"), late]);
   expect(agreement).toEqual(["doubtful", "endpoints", expect.stringMatching(/10 blocks apart$/)]);
@@ -60,7 +60,7 @@ test("one that lags, and one that refuses calls, are doubtful", async () => {
   expect(strict).toEqual(["doubtful", "strict", expect.stringMatching(/refused 10 of 20 calls/)]);
 });
 
-test("a clock behind the chain's is ill", async () => {
+test("a clock behind the chain's is a failure", async () => {
   const ahead = { aheadS: 60 };
   const diagnoses = await look([endpoint("a", ahead), endpoint("b", ahead)]);
   expect(diagnoses.at(-1)).toEqual(["ill", "clock", expect.stringMatching(/^it is \d\d s behind/)]);

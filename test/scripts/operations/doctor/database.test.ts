@@ -10,7 +10,9 @@ async function look(url: string, isBesideNodes = false): Promise<string> {
   return `${diagnosis?.result}: ${diagnosis?.found}`;
 }
 
-test("a database is ill if members could not write their mirror there", async ({ skip }) => {
+test("a database fails the check if members could not write their mirror there", async ({
+  skip,
+}) => {
   const postgres = findPostgres();
   if (typeof postgres === "string") return skip(postgres);
   const server = createServer(postgres, await freePort());
@@ -31,7 +33,7 @@ test("a database is ill if members could not write their mirror there", async ({
   expect(await look(server.url)).toMatch(/^ill: .* is read-only$/);
 });
 
-test("one that is out of reach is ill only where the nodes are", async () => {
+test("an unreachable database is a failure only on the nodes' network", async () => {
   const url = `postgres://user:hunter2@127.0.0.1:${await freePort()}/mirror`;
   expect(await look(url, true)).toMatch(/^ill: .*ECONNREFUSED/);
   expect(await look(url)).toMatch(/^doubtful: (?!.*hunter2)/);

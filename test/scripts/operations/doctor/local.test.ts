@@ -7,7 +7,7 @@ import { lookAtProcesses } from "../../../../scripts/operations/doctor/local.ts"
 import { lookAtEngine } from "../../../../scripts/operations/doctor/machine.ts";
 import { temporaryFolder } from "../../../support/folders.ts";
 
-test("a folder without a cluster is ill, with the command that starts one", async () => {
+test("a folder without a cluster fails the check, with the command that starts one", async () => {
   expect(await main(["--data-dir", temporaryFolder()])).toMatchObject({
     exitCode: 1,
     text: expect.stringMatching(/^FAIL +local cluster +there is no cluster in .*start/),
@@ -20,7 +20,7 @@ test("a deployment that is named is never replaced by the local cluster", async 
   await expect(main(["--dir", folder, "--data-dir", folder])).rejects.toThrow("expected one of");
 });
 
-test("processes that the record has forgotten are named as ended", () => {
+test("processes missing from the record are reported as ended", () => {
   const own = identityOf(process.pid) ?? expect.unreachable();
   const processes = ["chain", "node1"].map((name) => ({ ...own, name }));
   const nodes = [1, 2].map((number) => ({ number, wallet: null, leaving: false }));
@@ -30,7 +30,7 @@ test("processes that the record has forgotten are named as ended", () => {
   });
 });
 
-test("a socket without an engine is ill, by its path", async () => {
+test("a socket without an engine fails the check, with its path", async () => {
   const socket = join(temporaryFolder(), "docker.sock");
   expect(await lookAtEngine(socket)).toMatchObject([
     { check: "container engine", result: "ill", found: expect.stringContaining(socket) },

@@ -4,7 +4,7 @@ import { lookAtClients } from "../../../../scripts/operations/doctor/members.ts"
 import { patienceMs } from "../../../support/patience.ts";
 import { serveHttp } from "../../../support/servers.ts";
 
-test("a member that answers 503 tells the whole reason, each once", async () => {
+test("a member that responds with 503 has each of its reasons reported once", async () => {
   const waitingFor = `the contract to list the wallet 0x${"a1".repeat(20)}`;
   const detail = `the node is starting: it waits for ${waitingFor}`;
   const attestation = `others refuse it: device: expected one that the contract allows`;
@@ -21,7 +21,7 @@ test("a member that answers 503 tells the whole reason, each once", async () => 
   });
 });
 
-test("a member goes by the name that the deployment has for its wallet, not by its slot", () => {
+test("a member is named by its wallet in the deployment, not by its slot", () => {
   const members = { node1: `0x${"a1".repeat(20)}`, node3: `0x${"a3".repeat(20)}` } as const;
   expect(memberName(members, members.node3)).toBe("node3");
   expect(memberName(members, `0x${"a2".repeat(20)}`)).toBeNull();

@@ -17,7 +17,7 @@ async function followed(parts: (readonly [string, number, number, string])[]) {
   return lines;
 }
 
-test("output is followed in whole lines, over gaps and attempts, until there is a result", async () => {
+test("output is followed in whole lines, across gaps and attempts, until there is a result", async () => {
   const lines = await followed([
     ["open", 0, 0, ""],
     ["running", 1, 0, "one\ntw"],
@@ -31,6 +31,6 @@ test("output is followed in whole lines, over gaps and attempts, until there is 
   ]);
 });
 
-test("if the worker shared nothing, the result's text is shown", async () => {
+test("the result's text is shown if the worker shared no output", async () => {
   expect(await followed([["confirmed", 1, 0, ""]])).toEqual(["at the end", "(j1 is confirmed)"]);
 });

@@ -49,7 +49,7 @@ function marketWith(job: Shown, output: string | null, file: Uint8Array, rpc = c
   return { market, content: contentOf(market), rpc };
 }
 
-test("a creator is told who has the job, what it printed, and until when to look at it", async () => {
+test("a job shows its worker, its output, and the end of its review period", async () => {
   const text = textOf(await look(marketWith(shown, "7 words\n", own), { id: "c1" }));
   expect(text.split("\n")).toEqual([
     "c1",
@@ -62,7 +62,7 @@ test("a creator is told who has the job, what it printed, and until when to look
   ]);
 });
 
-test("an open job says which workers it no longer waits for", async () => {
+test("an open job shows which workers are excluded", async () => {
   const open = { ...shown, status: "open", failedBy: ["0xa", "0xb", "0xa", "0xa"] };
   const text = textOf(await look(marketWith(open, null, own), { id: "c1" }));
   expect(text).toContain("open: it waits for a worker other than 0xa, and can be handed in until");
@@ -71,18 +71,18 @@ test("an open job says which workers it no longer waits for", async () => {
   expect(later).toContain("open: it waits for c2 to be confirmed, and can");
 });
 
-test("a job without a description is not said to wait for a worker", async () => {
+test("a job without a description is not shown as waiting for a worker", async () => {
   const bare = { ...shown, status: "open", kind: null };
   const text = textOf(await look(marketWith(bare, null, own), { id: "c1" }));
   expect(text).toContain('no description yet, so no worker can begin; "job cancel c1"');
 });
 
-test("what is missing of the reward is said to be the fee", async () => {
+test("the fee is shown beside the reward", async () => {
   const text = textOf(await look(marketWith(shown, null, own, chainWith(150)), { id: "c1" }));
   expect(text).toMatch(/^reward +0\.5, after a fee of 1\.5 % that votes have set$/m);
 });
 
-test("of a dispute the reason is shown, and of one that is over where the money is", async () => {
+test("a disputed job shows the reason, and a finished job shows where the money is", async () => {
   const textFor = async (its: Partial<Shown>) =>
     textOf(await look(marketWith({ ...shown, ...its }, null, own), { id: "c1" }));
   const disputed = await textFor({ status: "disputed", disputeReason: "it is empty" });
@@ -92,7 +92,7 @@ test("of a dispute the reason is shown, and of one that is over where the money 
   expect(await textFor(paid)).toContain("the money was moved in 0x7a");
 });
 
-test("the files of a result are what their CIDs say, or are not written", async () => {
+test("result files are written only if they match their CIDs", async () => {
   const dir = join(temporaryFolder(), "result");
   const cid = await cidOf(own);
   const job = { ...shown, result: [cid] };
@@ -109,7 +109,7 @@ async function written(name: string, dir: string, byCid = false) {
   return { text: textOf(looked), files: (await readdir(dir, { recursive: true })).sort() };
 }
 
-test("they get their names beside their CIDs, unless that would hide a file or leave the folder", async () => {
+test("result files are also written under their names, unless the name is hidden or leaves the folder", async () => {
   const cid = await cidOf(own);
   const dir = temporaryFolder();
   for (const _ of ["first", "again"]) {
@@ -125,7 +125,7 @@ test("they get their names beside their CIDs, unless that would hide a file or l
 });
 
 test.for(["creator.key", "creator.key/a", "link/a", "dangling", "é".repeat(200)])(
-  "a name that cannot be written (%#) harms nothing, and its file is there by CID",
+  "a name that cannot be written (%#) does no harm, and its file is still written by CID",
   async (name) => {
     const [dir, outside] = [temporaryFolder(), temporaryFolder()];
     await writeFile(join(dir, "creator.key"), "mine");

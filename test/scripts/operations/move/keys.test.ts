@@ -56,7 +56,7 @@ test("a leased key of the target counts as replaced, and loses its lease", async
   for (const etcd of [old, next]) etcd.close();
 });
 
-test("the clients' values are not kept in memory, and are copied as they were when they were read", async () => {
+test("clients' values are not kept in memory, and are copied at the revision that was read", async () => {
   const [old, next] = [await storeWith(["a"]), await storeWith([])];
   const wanted = await readCarried(old);
   expect(wanted.carried).toMatchObject([{ value: null }]);

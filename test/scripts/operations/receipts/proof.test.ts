@@ -12,7 +12,7 @@ const failuresOf = async (given: unknown) => {
   return steps.filter(({ result }) => result === "failed").map(({ step }) => step);
 };
 
-test("what a node proves holds, and is told from a receipt", async () => {
+test("a node's proof verifies, and is distinguished from a receipt", async () => {
   expect(await failuresOf(present)).toEqual([]);
   expect(await failuresOf(absent)).toEqual([]);
   expect(isProof(JSON.stringify(present))).toBe(true);
@@ -39,7 +39,7 @@ test.each<readonly [what: string, tampered: unknown, steps: readonly string[]]>(
   ],
   ["fewer than a quorum", await proofOf(counterKey, [0, 1]), ["quorum"]],
   ["a repeated signer", twice(present), ["format"]],
-])("with %s it fails at its step", async (_what, tampered, steps) => {
+])("a proof with %s fails at the matching step", async (_what, tampered, steps) => {
   expect(await failuresOf(tampered)).toEqual(steps);
 });
 

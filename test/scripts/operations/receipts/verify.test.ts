@@ -16,7 +16,7 @@ const resultsOf = ({ steps }: Verdict) => steps.map(({ step, result }) => `${ste
 const failuresOf = ({ steps }: Verdict) =>
   steps.filter(({ result }) => result === "failed").map(({ step }) => step);
 
-test("a receipt that a node hands out holds, step by step", async () => {
+test("a node's receipt passes every step", async () => {
   const verdict = await check(receipt);
   expect(verdict.holds).toBe(true);
   expect(resultsOf(verdict)).toEqual([
@@ -32,7 +32,7 @@ test("a receipt that a node hands out holds, step by step", async () => {
   ]);
 });
 
-test("the receipt of every entry under the checkpoint holds", async () => {
+test("the receipt of every entry under the checkpoint verifies", async () => {
   for (let index = 1; index <= 30; index += 1) {
     expect((await check(await receiptOf(index, [0, 1, 2]))).holds).toBe(true);
   }
@@ -100,17 +100,17 @@ test.each<readonly [what: string, tampered: unknown, steps: readonly string[]]>(
   ["another slot", withSignature(2, { slot: 6 }), ["signature 6", "quorum"]],
   ["a signature less", { ...receipt, signatures: signatures.slice(1) }, ["quorum"]],
   ["no signature", { ...receipt, signatures: [] }, ["quorum"]],
-])("with %s it fails at its step", async (_what, tampered, steps) => {
+])("a receipt with %s fails at the matching step", async (_what, tampered, steps) => {
   const verdict = await check(tampered);
   expect(verdict.holds).toBe(false);
   expect(failuresOf(verdict)).toEqual(steps);
 });
 
-test("text that is not JSON has no receipt's format", async () => {
+test("text that is not JSON fails the format step", async () => {
   expect(failuresOf(await verifyReceipt("{", roster))).toEqual(["format"]);
 });
 
-test("no change of a single digit is overlooked", async () => {
+test("changing any single digit fails the receipt", async () => {
   const text = JSON.stringify(receipt);
   const digits = [...text.matchAll(/(?<=0x[0-9a-f]*|[:,])[0-9a-f](?=[0-9a-f]*["},])/g)];
   expect(digits.length).toBeGreaterThan(1_000);
@@ -125,7 +125,7 @@ test("no change of a single digit is overlooked", async () => {
   );
 });
 
-test("a roster with other wallets in its slots lets nothing count", async () => {
+test("no signature counts against a roster with other wallets in its slots", async () => {
   const strangers = roster.members.map((member) => ({
     ...member,
     wallet: walletIn(member.slot + 100).address as `0x${string}`,
@@ -135,7 +135,7 @@ test("a roster with other wallets in its slots lets nothing count", async () => 
   expect(resultsOf(verdict)).toContain("signature 5: ignored");
 });
 
-test("a member that left or was revoked does not count, and spoils nothing", async () => {
+test("a signature of a departed or revoked member is ignored, and does not fail the receipt", async () => {
   const signed = await receiptOf(7, [0, 1, 2, 5]);
   const left = { ...roster, members: roster.members.slice(1) };
   const afterwards = await check(signed, left);
@@ -150,18 +150,18 @@ test("a member that left or was revoked does not count, and spoils nothing", asy
   expect(failuresOf(await check(signed, revoke(0, 5)))).toEqual(["quorum"]);
 });
 
-test("a member that has another slot now does not pass for the one who had it", async () => {
+test("a signature fails if its member now has another slot", async () => {
   const moved = roster.members.map((one) => (one.slot === 5 ? { ...one, slot: 4 } : one));
   const verdict = await check(receipt, { ...roster, members: moved });
   expect(failuresOf(verdict)).toEqual(["signature 5", "quorum"]);
 });
 
-test("a roster from after a cold start fails at the beginning", async () => {
+test('a roster from after a cold start fails the "beginning" step', async () => {
   const later = { ...roster, beginning: otherHash };
   expect(failuresOf(await check(receipt, later))).toEqual(["beginning"]);
 });
 
-test("a log that went on although a cold start was called has a name of both beginnings", async () => {
+test("a log that continued despite a cold start is named by both beginnings", async () => {
   const newest = hash("c0".repeat(32));
   const name = nameOfLog(newest, genesis, sha256Chain);
   const signed = await receiptOf(7, [0, 1, 2], { beginnings: [genesis, newest], name });
@@ -176,7 +176,7 @@ test("a log that went on although a cold start was called has a name of both beg
   expect(failuresOf(await check(signed, without))).toEqual(["beginning"]);
 });
 
-test("rosters of format 1 are of contracts of version 1, and what was signed for them holds", async () => {
+test("a format 1 roster belongs to a version 1 contract, and verifies what was signed for it", async () => {
   const { contractVersion: _, formerBeginnings: __, ...fields } = roster;
   const saved: SavedRoster = { ...fields, format: 1 };
   const signed = await receiptOf(7, [0, 1, 2], { contractVersion: 1 });
@@ -188,6 +188,6 @@ test("rosters of format 1 are of contracts of version 1, and what was signed for
   ]);
 });
 
-test("before mandate 1 no quorum counts", async () => {
+test("no quorum counts before mandate 1", async () => {
   expect(failuresOf(await check(receipt, { ...roster, mandate: 0 }))).toEqual(["quorum"]);
 });

@@ -27,13 +27,13 @@ type AppCompose = {
 };
 const read = (file: string) => JSON.parse(file) as AppCompose;
 
-test("the node's own compose file goes in whole, its image by digest", () => {
+test("the template contains the node's whole compose file, with its image by digest", () => {
   const [before, after] = composeFile.split(/\$\{NODE_IMAGE[^}]*\}/);
   expect(read(template).docker_compose_file).toBe(`${before}${image}${after}`);
   expect(openEndsOf(bytes(template))).toEqual([]);
 });
 
-test("the guest may take just what is left to the host, as the documentation lists it", async () => {
+test("allowed_envs has exactly the host's variables that the documentation lists", async () => {
   const guide = await readFile(join(root, "docs/dstack.md"), "utf8");
   const [, listed = ""] = guide.split("the `allowed_envs` of dstack:\n");
   const [table = ""] = listed.split("\nKeep ");
@@ -41,7 +41,7 @@ test("the guest may take just what is left to the host, as the documentation lis
   expect(read(template).allowed_envs).toEqual(leftToHost);
 });
 
-test("a template's bytes are a function of the two, so that another generates the same", () => {
+test("a template's bytes depend only on the compose file and the image", () => {
   const file = templateOf(`a: \${A:-1}\nimage: \${NODE_IMAGE:?x}\nb: \${B} \${A}\n`, image);
   expect(file).toBe(`{
   "manifest_version": 2,
@@ -74,7 +74,7 @@ test.each<readonly [string, number]>([
   expect(() => templateOf(text, image)).toThrow(complaint);
 });
 
-test("a cluster's file is its release's, but for the values in the text", () => {
+test("a cluster's file equals its release's template, except for the values", () => {
   const values = { ...cluster, PCCS_URL: `https://pccs.example/"$A\${B}'` };
   const file = appComposeOf(bytes(template), values);
   const environmentOf = (text: string) =>
@@ -100,7 +100,7 @@ test("the engine's socket is mounted for nodes that run deployments, and for no 
   expect(volumesOf({ ...cluster, DOCKER_SOCKET: socket })).toContain(`${socket}:${socket}`);
 });
 
-test("the ports in front of deployments are published", () => {
+test("the front ports of deployments are published", () => {
   const file = appComposeOf(bytes(template), { ...cluster, FRONT_PORTS: "9000-9009" });
   const { ports } = parse(read(file).docker_compose_file).services.node;
   expect(ports).toEqual(["8080:8080", "8181:8181", "9000-9009:9000-9009"]);
@@ -112,7 +112,7 @@ test("neither the order of the values nor a default that is given changes the fi
   expect(appComposeOf(bytes(template), others)).toBe(appComposeOf(bytes(template), cluster));
 });
 
-test("a value is refused where a node would refuse it, and where it is not the cluster's", () => {
+test("a value is refused if a node would refuse it, or if the cluster may not set it", () => {
   expect(problemsIn(cluster)).toEqual([]);
   expect(problemsIn({ RPC_URLS: "http://chain", DURABILITY: "often", COLDSTART: "all" })).toEqual([
     "CONTRACT_ADDRESS: not set; expected an address, 0x and 40 hex digits",
@@ -126,7 +126,7 @@ test("a value is refused where a node would refuse it, and where it is not the c
   ]);
 });
 
-test("every variable has a place in the release's file, or one that says why not", () => {
+test("every variable is in the release's file, or is refused with a reason", () => {
   const places = variableNames.filter((name) => {
     const said = problemsIn({ ...cluster, [name]: "" }).some((one) => /own;|fixed by/.test(one));
     return !said;

@@ -19,7 +19,7 @@ test("the hash covers bytes: odd whitespace, key order, letters beyond ASCII, no
   );
 });
 
-test("an image by digest leaves nothing open, however it is written", () => {
+test("an image with a digest is pinned, however it is written", () => {
   expect(
     openEndsIn(
       "services:",
@@ -47,7 +47,7 @@ test.each<readonly [line: string, openEnd: RegExp]>([
   ["    build: .", /^line 2 builds an image: expected image: name@sha256:…, made beforehand$/],
   ["    build:", /^line 2 builds an image/],
   ["  a: { build: . }", /^line 2 builds an image/],
-])("%s is told", (line, openEnd) => {
+])("%s is reported", (line, openEnd) => {
   expect(openEndsIn("services:", line)[0]).toMatch(openEnd);
 });
 
@@ -59,12 +59,17 @@ test.each<readonly [line: string, names: readonly string[]]>([
   [`      ENDPOINT: \${ENDPOINT:?here}`, []],
   [`      - "LOG_LEVEL=\${LOG_LEVEL:-info}"`, []],
   ["      RPC_URLS: https://a/$$RPC # $HOME", []],
-])("what %s takes from the host is told, unless it is the host's to say", (line, names) => {
-  const told = names.map((name) => expect.stringContaining(`line 2 takes ${name} from the envir`));
-  expect(openEndsIn(`image: x/y@${digest}`, line)).toEqual(told);
-});
+])(
+  "a variable that %s takes from the host is reported, unless the host may set it",
+  (line, names) => {
+    const told = names.map((name) =>
+      expect.stringContaining(`line 2 takes ${name} from the envir`),
+    );
+    expect(openEndsIn(`image: x/y@${digest}`, line)).toEqual(told);
+  },
+);
 
-test("variables that the host may set although they are not its own are told", () => {
+test("variables in allowed_envs that the host must not set are reported", () => {
   const file = (allowed_envs: unknown) =>
     bytes(JSON.stringify({ docker_compose_file: `image: x/y@${digest}`, allowed_envs }));
   expect(openEndsOf(file(["ENDPOINT", "RPC_KEYS"]))).toEqual([]);
@@ -74,7 +79,7 @@ test("variables that the host may set although they are not its own are told", (
   ]);
 });
 
-test("a file that names no image is told", () => {
+test("a file that names no image is reported", () => {
   expect(openEndsIn("services: {}")).toEqual(["it names no image: expected image: name@sha256:…"]);
   expect(openEndsOf(bytes('{"runner":"bash"}'))).toEqual([
     "it has no docker_compose_file: expected one, nothing else was looked at",

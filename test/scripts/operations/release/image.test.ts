@@ -9,7 +9,7 @@ test("the base image is the Dockerfile's default, and one by digest stays as it 
   expect(await pinnedBase(`node:24@${digest}`)).toBe(`node:24@${digest}`);
 });
 
-test("a Dockerfile with a base of another name is refused", () => {
+test("a Dockerfile without NODE_IMAGE is refused", () => {
   expect(() => baseImageIn("FROM node:24")).toThrow(
     "compose/Dockerfile names no base image: expected ARG NODE_IMAGE=…",
   );

@@ -47,7 +47,7 @@ async function measured(text: string, others = {}, from = record): Promise<strin
 const composeIn = (text: string) => parse(JSON.parse(text).docker_compose_file);
 const serviceWith = (fields: string) => `services: { a: { image: "${image}", ${fields} } }`;
 
-test("PostgreSQL's services share the node's network, and leave the host no more to choose", async () => {
+test("PostgreSQL's services share the node's network, and give the host no further variables", async () => {
   const text = await measured(postgres);
   expect(openEndsOf(Buffer.from(text))).toEqual([]);
   expect(JSON.parse(text).allowed_envs).toEqual(leftToHost);
@@ -144,7 +144,7 @@ test.each<readonly [text: string, problem: string]>([
   await expect(measured(text)).rejects.toThrow(problem);
 });
 
-test("beside deployments only the node gets the engine, and no service may pass for the node", async () => {
+test("only the node gets the engine's socket, and no service may impersonate the node", async () => {
   const engine = { DOCKER_SOCKET: "/var/run/docker.sock" };
   const { node, ...others } = composeIn(await measured(postgres, engine)).services;
   expect(node.volumes).toContain("/var/run/docker.sock:/var/run/docker.sock");
@@ -153,7 +153,7 @@ test("beside deployments only the node gets the engine, and no service may pass 
   await expect(measured(twin, engine)).rejects.toThrow("finds its own container by this variable");
 });
 
-test("they are refused with a release that lacks connect", async () => {
+test("further services are refused with a release that has no connect image", async () => {
   const earlier = join(folder, "earlier.json");
   const releases = await readReleases(record);
   await writeReleases(

@@ -80,7 +80,7 @@ test("a release records commit, image, and the hash of the file that it writes",
   expect(notes.join("\n")).toContain("warning: node:24-slim has no digest");
 });
 
-test("it is of the commit, whatever the working tree holds", async () => {
+test("a release is made from the commit, regardless of the working tree", async () => {
   await write("compose/dstack.yaml", "changed");
   await write("package.json", "changed");
   const { release } = await make();
@@ -106,7 +106,7 @@ test("a commit of another version is refused", async () => {
   await expect(stat(record)).rejects.toThrow(/ENOENT/);
 });
 
-test("a compose file that fixes not every image is refused", async () => {
+test("a compose file with an unpinned image is refused", async () => {
   await write("compose/dstack.yaml", `a:\n  image: \${NODE_IMAGE}\nb:\n  image: caddy:2\n`);
   await commit();
   await expect(make()).rejects.toThrow(
@@ -114,6 +114,6 @@ test("a compose file that fixes not every image is refused", async () => {
   );
 });
 
-test("a revision that is none is refused in git's words", async () => {
+test("an unknown revision is refused with git's message", async () => {
   await expect(make({ revision: "v9" })).rejects.toThrow(/^git log failed: .*v9/s);
 });

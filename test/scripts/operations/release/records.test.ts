@@ -23,7 +23,7 @@ test("releases are added in order, and read back as they were written", async ()
   expect(await readFile(file, "utf8")).toMatch(/^\[\n {2}\{\n {4}"version": "1\.0\.0",/);
 });
 
-test("what was released under a version stays: the same again is nothing, another is refused", () => {
+test("a recorded release is immutable: the same one again changes nothing, and a different one is refused", () => {
   const releases = [releaseOf("1.0.0"), releaseOf("1.1.0")];
   expect(withRelease(releases, releaseOf("1.0.0"))).toBeNull();
   const other = { ...releaseOf("1.0.0"), templateHash: "ee".repeat(32), sourceDateEpoch: 8 };
@@ -34,7 +34,7 @@ test("what was released under a version stays: the same again is nothing, anothe
   );
 });
 
-test("a version that is not recorded is told with those that are", () => {
+test("the error for an unknown version lists the recorded ones", () => {
   const releases = [releaseOf("1.0.0"), releaseOf("1.1.0")];
   expect(requireRelease(releases, "1.1.0").version).toBe("1.1.0");
   expect(() => requireRelease(releases, "2.0.0")).toThrow(
@@ -48,7 +48,7 @@ test.each<readonly [string, string]>([
   ["no list", "{}"],
   ["a digest that is none", JSON.stringify([{ ...releaseOf("1.0.0"), imageDigest: "sha256:1" }])],
   ["a field of another format", JSON.stringify([{ ...releaseOf("1.0.0"), note: "x" }])],
-])("%s is no record of releases, and is not written over", async (_, text) => {
+])("%s is not a record of releases, and is not overwritten", async (_, text) => {
   const file = join(folder, "bad.json");
   await writeFile(file, text);
   await expect(readReleases(file)).rejects.toThrow(/bad\.json is no record of releases: /);

@@ -47,7 +47,7 @@ test("every form of a relative import is followed, resolved against its file", (
   expect(code).toBe(source.replaceAll('.ts"', '.js"'));
 });
 
-test("programs run as they are copied, without what they do not import", async () => {
+test("copied programs run, and files that they do not import are not copied", async () => {
   await write("package.json", '{"type":"module"}');
   await write("lib/cycle.ts", 'import { name } from "./name.ts"; export const cycle = () => name;');
   await write(
@@ -69,7 +69,7 @@ test("programs run as they are copied, without what they do not import", async (
   expect(await readFile(join(root, "out/lib/name.js"), "utf8")).not.toContain(": string");
 });
 
-test("what a module names for browsers is copied as it is, and nothing beside it", async () => {
+test("browser files that a module names are copied unchanged, without their neighbours", async () => {
   const page = "const shown = 1; // ./a.ts";
   await write("page/app.js", page);
   await write("page/untracked.js", "junk");
@@ -82,14 +82,14 @@ test("what a module names for browsers is copied as it is, and nothing beside it
   expect(await readFile(join(root, "out/page/app.js"), "utf8")).toBe(page);
 });
 
-test("an import of nothing names the file that asks for it", async () => {
+test("a missing import is reported with the file that imports it", async () => {
   await write("main.ts", 'import "./gone.ts";');
   await expect(execute(process.execPath, [strip, "out", "main.ts"], { cwd: root })).rejects.toThrow(
     /main\.ts names gone\.ts, which cannot be read/,
   );
 });
 
-test("without a program it says what it expects", async () => {
+test("a call without a program prints the usage", async () => {
   await expect(execute(process.execPath, [strip, "out"], { cwd: root })).rejects.toMatchObject({
     code: 2,
     stderr: "error: expected the output's folder, and at least one program\n",

@@ -54,7 +54,7 @@ test("one member's disk is enough to save the keys, and to restore them elsewher
   expect(await store("restore", file)).toMatchObject({ document: { put: 0, there: 1 } });
 });
 
-test("of several disks the one whose log reaches furthest counts", async () => {
+test("the disk with the longest log is used if there are several", async () => {
   const folder = join(directory, "both");
   await cp(join(released, "3037c38c"), join(folder, "node1"), { recursive: true });
   await cp(join(released, "2ec4a629"), join(folder, "node2"), { recursive: true });
@@ -73,7 +73,7 @@ test("a directory that a node uses, or that has no log, is refused", async () =>
   await expect(main(["save", file, "--from", file])).rejects.toThrow("expected a directory");
 });
 
-test("the first release's counter comes into a new cluster with the answers it gave", async () => {
+test("the first release's counter is restored into a new cluster with its past responses", async () => {
   const from = join(directory, "d805584");
   await expect(main(["save", join(directory, "no.jsonl"), "--from", from])).rejects.toThrow(
     `store restore ${from}`,
@@ -90,7 +90,7 @@ test("the first release's counter comes into a new cluster with the answers it g
   await expect(store("restore", from)).rejects.toThrow("raised to 242 already: expected a new");
 });
 
-test("a restore that broke off goes on from there, and counts nothing twice", async () => {
+test("an interrupted restore resumes, and counts nothing twice", async () => {
   const { store, raise } = await startCluster();
   expect(await raise(1, "order-1")).toMatchObject({ value: 1 });
   expect(await raise(2, "order-2")).toMatchObject({ value: 3 });
@@ -99,7 +99,7 @@ test("a restore that broke off goes on from there, and counts nothing twice", as
   expect(await raise(1, "after all")).toMatchObject({ value: 242 });
 });
 
-test("increments without a key are taken together, as far as one call can raise the counter", () => {
+test("increments without a key are merged, up to the limit of one call", () => {
   const keys = [{ key: "a", by: 3, value: 2 ** 31 + 9, index: 7 }];
   expect(stepsOf({ count: 2 ** 31 + 10, keys })).toEqual([
     { by: 2 ** 31 - 1, key: null, value: 2 ** 31 - 1 },
@@ -169,7 +169,7 @@ test("one intact directory beside two damaged ones is refused, since it may have
   expect(await main([...args, "--accept-loss"])).toMatchObject({ document: { revision: "123" } });
 });
 
-test("a write that a crash cut short is no damage", async () => {
+test("a write that a crash cut short does not count as damage", async () => {
   const node = await copyOf("2ec4a629");
   const segment = join(node, "00000002.segment");
   await truncate(segment, (await readFile(segment)).length - 5);
@@ -233,7 +233,7 @@ test("a damaged value is refused by its key before anything is put, or left out 
   });
 });
 
-test("a damaged old version of a key is no loss", async () => {
+test("a damaged old version of a key does not count as a loss", async () => {
   const node = await copyOf("state-3");
   await damageValue(node, "first ");
   await main(["save", `${node}.jsonl`, "--from", node]);

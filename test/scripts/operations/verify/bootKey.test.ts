@@ -81,7 +81,7 @@ test("the contract's boot key counts while no member knows of another", async ()
   expect(actual).toBe("the contract's; 3 of 3 members that answered say so");
 });
 
-test("another one counts by the receipt of the entry that names it", async () => {
+test("a newer boot key counts by the receipt of the entry that names it", async () => {
   const { node, pages } = nodeWith(receipt);
   const { result, actual } = await find(rejoined, { node });
   expect(result).toBe("ok");
@@ -102,7 +102,7 @@ test("a boot key that a quorum of the members does not name fails", async () => 
   });
 });
 
-test("a member that lies has one voice, not as many as it has rows", async () => {
+test("a lying member counts once, however many rows it reports", async () => {
   const [liar] = records;
   if (liar === undefined) return expect.unreachable();
   const rows = membersSaid();
@@ -118,12 +118,12 @@ test("a member that lies has one voice, not as many as it has rows", async () =>
   }
 });
 
-test("too few members that answer are no quorum, even if they agree", async () => {
+test("too few responding members are not a quorum, even if they agree", async () => {
   const failed = await find(bootKeyOf(5), { rosters: everyone(bootKeyOf(5)).slice(1, 2) });
   expect(failed).toMatchObject({ result: "failed", expected: "one that 2 members name" });
 });
 
-test("members' word alone proves nothing: without the receipt it is said to be unproven", async () => {
+test("a boot key without a valid receipt is reported as unproven, even if the members agree", async () => {
   const forged = { ...receipt, prevHash: `0x${noHash}` };
   const few = await receiptOf(1_300, [0]).catch(() => null);
   expect(few).toBeNull();

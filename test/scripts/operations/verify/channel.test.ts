@@ -37,7 +37,7 @@ async function found(tlsKey: string, ...identities: readonly (TlsIdentity | null
   return channelFinding(tlsKey, peers.flat());
 }
 
-test("answers over connections with the key in the quote come from the enclave", async () => {
+test("responses over connections with the quoted TLS key pass", async () => {
   const pin = pinOf(enclave.tlsKey);
   expect(pin).toBe(`sha256//${Buffer.from(enclave.tlsKey, "hex").toString("base64")}`);
   expect(await found(enclave.tlsKey, enclave, enclave)).toMatchObject({
@@ -49,7 +49,7 @@ test("answers over connections with the key in the quote come from the enclave",
 test.each([
   ["another key", between, pinOf(between.tlsKey)],
   ["no TLS", null, "plain HTTP"],
-])("a single answer with %s is one too many", async (_, other, actual) => {
+])("a single response with %s fails the check", async (_, other, actual) => {
   expect(await found(enclave.tlsKey, enclave, other)).toEqual({
     group: "channel",
     check: "TLS key",
@@ -59,7 +59,7 @@ test.each([
   });
 });
 
-test("where the quote names no key, it says who could change answers, and fails nobody", async () => {
+test("a quote without a TLS key skips the check, and reports who could change responses", async () => {
   const plain = await found(noTlsKey, null);
   expect(plain).toMatchObject({ result: "skipped" });
   expect(plain.actual).toMatch(
@@ -72,7 +72,7 @@ test("where the quote names no key, it says who could change answers, and fails 
   );
 });
 
-test("a redirection is not followed, and an answer without an end is given up", async () => {
+test("a redirect is not followed, and an endless response is aborted", async () => {
   const elsewhere = await serve(between);
   const redirecting = await serve(enclave, (_, response) =>
     response.writeHead(302, { location: elsewhere }).end(),

@@ -31,7 +31,7 @@ const source = (served: readonly Collateral[], pccs?: string) =>
     rootIsIntels: false,
   })(served)(pck());
 
-test("a member does not choose the collateral from before it was found wanting", async () => {
+test("the newest collateral is used, even if a member serves an older one", async () => {
   const [old, newest] = await oldAndNewest();
   for (const served of [
     [old, newest],
@@ -42,7 +42,7 @@ test("a member does not choose the collateral from before it was found wanting",
   expect((await source([old])).tcbInfo).toBe(old.tcbInfo);
 });
 
-test("what is doctored, or about platforms of another authority, has no part in it", async () => {
+test("collateral that was altered, or is from another authority, is ignored", async () => {
   const [old, newest] = await oldAndNewest();
   const doctored = { ...newest, tcbInfo: newest.tcbInfo.replace("OutOfDate", "UpToDate") };
   expect(await source([old, doctored])).toEqual(old);
@@ -54,7 +54,7 @@ test("what is doctored, or about platforms of another authority, has no part in 
   });
 });
 
-test("a service that the caller names is asked in place of the members", async () => {
+test("a PCCS that the caller names is used instead of the members", async () => {
   const { state, url } = await startPccs(pki);
   state.faults = ["tcb-revoked"];
   expect((await source([await issued(0, [])], url)).tcbInfo).toContain("Revoked");

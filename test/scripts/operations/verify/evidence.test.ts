@@ -65,7 +65,7 @@ async function failuresOf(given: Partial<Presented>, change: Change = {}) {
 const named = (findings: readonly { group: string; check: string }[]) =>
   findings.map(({ group, check }) => `${group}: ${check}`);
 
-test("a member's own answer passes every check", async () => {
+test("a member's own response passes every check", async () => {
   const { findings, proof, ownRoot } = await judge();
   expect(findings.filter(({ result }) => result !== "ok")).toEqual([]);
   expect(proof).toMatchObject({ quote: answer.quote, bootKey: answer.bootKey });
@@ -74,7 +74,7 @@ test("a member's own answer passes every check", async () => {
   expect(groups.filter((group) => !asked.has(group))).toEqual(["channel", "same log root"]);
 });
 
-test("every check is in the part of the table where a person looks for it", async () => {
+test("every check is in the expected group", async () => {
   const { findings } = await judge();
   const of = (group: string) =>
     findings.filter((finding) => finding.group === group).map(({ check }) => check);
@@ -159,7 +159,7 @@ test("the compose hash that the caller names passes", async () => {
   expect(await failuresOf({}, { composeHashes })).toEqual([]);
 });
 
-test("OS images are held against the caller's measurements", async () => {
+test("OS images are compared with the caller's measurements", async () => {
   const image = {
     name: "mine",
     mrTd: "00".repeat(48),
@@ -170,7 +170,7 @@ test("OS images are held against the caller's measurements", async () => {
   expect(named(await failuresOf({}, { policy }))).toEqual(["measurements: OS measurements"]);
 });
 
-test("a boot of another contract does not pass by naming that contract in its answer", async () => {
+test("a boot of another contract does not pass by naming that contract in its response", async () => {
   const elsewhere = { chainId: 1, contract: `0x${"c1".repeat(20)}` };
   const present = createPresenter({
     cluster: elsewhere,
@@ -187,7 +187,7 @@ test("a boot of another contract does not pass by naming that contract in its an
   expect(named(await failuresOf({ answer: lying }))).toEqual(failures);
 });
 
-test("an answer to another nonce is not fresh, whoever gave it", async () => {
+test("a response to another nonce fails the freshness check", async () => {
   const failures = await failuresOf({ nonce: "5b".repeat(32) });
   expect(failures).toEqual([
     {
@@ -200,7 +200,7 @@ test("an answer to another nonce is not fresh, whoever gave it", async () => {
   ]);
 });
 
-test("another member's answer does not pass for this one's", async () => {
+test("another member's response does not pass for this member", async () => {
   const failures = named(await failuresOf({ answer: await attestation(other, chain) }));
   expect(failures).toEqual([
     "roster: instance id",
@@ -210,24 +210,24 @@ test("another member's answer does not pass for this one's", async () => {
   ]);
 });
 
-test("another boot key than the quoted one is found out", async () => {
+test("a boot key that differs from the quoted one fails", async () => {
   const failures = named(await failuresOf({ answer: { ...answer, bootKey: "ab".repeat(32) } }));
   expect(failures).toEqual(["roster: report data", "roster: wallet signature"]);
 });
 
-test("a wallet's signature cannot be another's", async () => {
+test("another wallet's signature fails", async () => {
   const { signature } = await attestation(other, chain);
   const failures = named(await failuresOf({ answer: { ...answer, signature } }));
   expect(failures).toEqual(["roster: wallet signature"]);
 });
 
-test("a key of another instance is not this member's", async () => {
+test("another instance's key proof fails", async () => {
   const { keyProof } = await attestation(other, chain);
   const failures = named(await failuresOf({ answer: { ...answer, keyProof } }));
   expect(failures).toEqual(["roster: derived key", "roster: app key"]);
 });
 
-test("an event log that does not replay is found out", async () => {
+test("an event log that does not replay fails", async () => {
   const log = JSON.parse(answer.eventLog) as { event: string; event_payload: string }[];
   const changed = log.map((event) =>
     event.event === "key-provider" ? { ...event, event_payload: "00" } : event,
@@ -251,7 +251,7 @@ test.each<readonly [string, (given: Attestation) => unknown]>([
   ]);
 });
 
-test("without the simulator's root there is no chain of trust, and no TCB status either", async () => {
+test("the chain of trust fails, and the TCB status is skipped, without the simulator's root", async () => {
   const asked: unknown[] = [];
   const { findings } = await judge(
     {},
@@ -275,7 +275,7 @@ test("without the simulator's root there is no chain of trust, and no TCB status
   expect(asked).toEqual([]);
 });
 
-test("collateral that cannot be had, or is another root's, leaves the chain of trust open", async () => {
+test("collateral that is unavailable, or from another root, leaves the chain of trust unchecked", async () => {
   const without = await judge(
     {},
     {
@@ -296,7 +296,7 @@ test("collateral that cannot be had, or is another root's, leaves the chain of t
   }
 });
 
-test("collateral counts until its end by the later of both clocks, which the caller gives", async () => {
+test("collateral expires by the time that the caller gives", async () => {
   const nowMs = Date.now() + 31 * 86_400_000;
   expect(named(await failuresOf({}, { nowMs }))).toEqual(["chain of trust: collateral"]);
 });
@@ -314,7 +314,7 @@ test("a platform that lacks updates fails at its TCB status alone", async () => 
   expect(failures[0]).toMatchObject({ expected: "UpToDate", actual: "OutOfDate" });
 });
 
-test("a debug machine is found out", async () => {
+test("a debug machine fails", async () => {
   const debuggable = await startSimulator({ instances: 1, faults: ["debug"] });
   try {
     const own = await enclaveOf(debuggable);

@@ -43,7 +43,7 @@ function compare(
 const same = ["log root: ok"];
 const other = ["log root: failed"];
 
-test("members that signed the same at their greatest common index hold one log", () => {
+test("members that signed the same root at their highest common index have the same log", () => {
   const words = [0, 1, 2].flatMap((slot) => [word(slot, 5), word(slot, 9)]);
   const { common, forks, laggards, resultsOf, findingsOf } = compare([...words, word(1, 12)]);
   expect(common).toMatchObject({ index: 9 });
@@ -53,7 +53,7 @@ test("members that signed the same at their greatest common index hold one log",
   expect(laggards).toEqual([addressIn(0), addressIn(2)]);
 });
 
-test("two roots at one index fail those whom no quorum confirms, and show both signatures", () => {
+test("two roots at one index fail the members that no quorum confirms, and both signatures are shown", () => {
   const words = [word(0, 9), word(1, 9), word(2, 9, { root: "ff" })];
   const { forks, common, resultsOf, findingsOf } = compare(words);
   expect(common).toBeNull();
@@ -65,12 +65,12 @@ test("two roots at one index fail those whom no quorum confirms, and show both s
   expect(forks).toEqual([{ beginning: genesis, index: 9, words }]);
 });
 
-test("where no quorum says the same, nobody is right", () => {
+test("all members at a fork fail if no quorum agrees", () => {
   const { resultsOf } = compare([word(0, 9), word(2, 9, { root: "ff" })], { slots: [0, 2] });
   expect([0, 2].map(resultsOf)).toEqual([other, other]);
 });
 
-test("a fork counts at whatever index it is, though a greater one is common to all", () => {
+test("a fork counts even if all members agree at a higher index", () => {
   const words = [0, 1, 2].map((slot) => word(slot, 9));
   const { forks, common, resultsOf } = compare([
     ...words,
@@ -83,7 +83,7 @@ test("a fork counts at whatever index it is, though a greater one is common to a
   expect([0, 1, 2].map(resultsOf)).toEqual([same, same, other]);
 });
 
-test("a member that signed two roots itself convicts itself, whoever confirms one of them", () => {
+test("a member that signed two roots fails, even if others confirm one of them", () => {
   const words = [0, 1, 2].map((slot) => word(slot, 9));
   const { forks, resultsOf } = compare([...words, word(1, 9, { root: "ff" })]);
   expect(forks).toHaveLength(1);
@@ -95,7 +95,7 @@ test("equal roots over different states are a fork as well", () => {
   expect(compare(words).forks).toHaveLength(1);
 });
 
-test("other roots at that index before a cold start are none", () => {
+test("a different root at the same index before a cold start is not a fork", () => {
   const after = { beginning: coldStart, root: "ff" };
   const words = [word(0, 9), ...[0, 1, 2].map((slot) => word(slot, 9, after))];
   const { forks, common, laggards } = compare(words);
@@ -104,7 +104,7 @@ test("other roots at that index before a cold start are none", () => {
   expect(laggards).toEqual([]);
 });
 
-test("without an index that all signed, members are compared with whom they can be", () => {
+test("members are compared pairwise if there is no index that all signed", () => {
   const { common, laggards, resultsOf, findingsOf } = compare([
     word(0, 5),
     word(1, 5),
@@ -121,7 +121,7 @@ test("without an index that all signed, members are compared with whom they can 
 test.each<readonly [string, Word[], RegExp]>([
   ["at no common index", [word(2, 3)], /^its newest is at index 3$/],
   ["that shows no checkpoint", [], /^no checkpoint that it signed$/],
-])("a member %s fails: nothing was compared", (_what, own, actual) => {
+])("a member %s fails, because nothing could be compared", (_what, own, actual) => {
   const { resultsOf, findingsOf } = compare([word(0, 8), word(0, 9), word(1, 9), ...own]);
   expect([0, 1, 2].map(resultsOf)).toEqual([same, same, other]);
   expect(findingsOf(2)[0]).toMatchObject({
@@ -130,7 +130,7 @@ test.each<readonly [string, Word[], RegExp]>([
   });
 });
 
-test("the only member that answers of several has nobody to agree with", () => {
+test("the only responding member of several fails, because nothing could be compared", () => {
   expect(compare([word(0, 9)], { slots: [0] }).resultsOf(0)).toEqual(other);
 });
 
@@ -139,7 +139,7 @@ test("a cluster of one has no other log to compare with", () => {
   expect(compare([word(0, 9)], alone).resultsOf(0)).toEqual(["log root: skipped"]);
 });
 
-test("the contract's anchor is one more word", () => {
+test("the contract's anchor is compared like another checkpoint", () => {
   const words = [0, 1].flatMap((slot) => [word(slot, 5), word(slot, 9)]);
   const { resultsOf, laggards } = compare([...words, word(2, 5)], { anchor: anchorAt(9) });
   const anchored = [...same, "contract's anchor: ok"];
@@ -153,7 +153,7 @@ test("a member that stands alone at the anchor's index is compared with the anch
   expect(resultsOf(0)).toEqual([...same, "contract's anchor: ok"]);
 });
 
-test("whoever signed another root than the anchor's fails at it", () => {
+test("a member that signed a root other than the anchor's fails", () => {
   const words = [0, 1, 2].map((slot) => word(slot, 9));
   const { findingsOf, resultsOf } = compare(words, { anchor: anchorAt(9, "ff") });
   expect(resultsOf(1)).toEqual([...same, "contract's anchor: failed"]);
@@ -165,7 +165,7 @@ test("whoever signed another root than the anchor's fails at it", () => {
   expect(alone.resultsOf(0)).toEqual([...other, "contract's anchor: failed"]);
 });
 
-test("only what a member's own wallet signed is its word", async () => {
+test("only checkpoints signed by the member's own wallet count", async () => {
   const { checkpoint } = word(0, 9);
   const sign = async (slot: number) => ({
     checkpoint,

@@ -81,7 +81,7 @@ test("a cluster whose members all pass is verified", () => {
   expect(tableOf(report)).toMatch(/^root +"Intel SGX Root CA" \(SHA-256 44a0196b2b99f889b8e149e9/m);
 });
 
-test("who passes takes one line, of who fails the failures are shown", () => {
+test("a passing member takes one line, and a failing member lists its failures", () => {
   const lines = tableOf(reportOf({ members: withFailures(5) })).split("\n");
   const from = lines.findIndex((line) => line.startsWith("token-"));
   expect(lines.slice(from, -1)).toEqual([
@@ -93,7 +93,7 @@ test("who passes takes one line, of who fails the failures are shown", () => {
   ]);
 });
 
-test("of a member that does not answer the reason is shown, and no check", () => {
+test("an unreachable member shows the reason, and no checks", () => {
   const none = { expected: "an answer to GET /attestation", actual: "/attestation: refused" };
   const findings = [failed("chain of trust", "attestation", none)];
   const members = passing.map((member) =>
@@ -107,7 +107,7 @@ test("of a member that does not answer the reason is shown, and no check", () =>
   ]);
 });
 
-test("members are called by the names of their tokens", () => {
+test("members are shown by the names of their tokens", () => {
   const { place, ...report } = reportOf({ members: withFailures(5) });
   const nodeNames = new Map([
     [addressIn(1), "node3"],
@@ -121,7 +121,7 @@ test("members are called by the names of their tokens", () => {
   });
 });
 
-test("a verbose table tells details where they tell something", () => {
+test("a verbose table shows details where they are useful", () => {
   const table = tableOf({ ...reportOf({ members: withFailures(5) }), isVerbose: true });
   expect(table).toMatch(/^ {2}measurements {4}event log, RTMR3 +ok$/m);
   expect(table).toMatch(/^ {2}freshness {7}nonce +ok +(5a){32}$/m);
@@ -131,7 +131,7 @@ test("a verbose table tells details where they tell something", () => {
   expect(table).toMatch(/^ {2}chain of trust +FAIL +expected a root, got another$/m);
 });
 
-test("one member that fails is one too many, unless a quorum is enough", () => {
+test("one failing member fails the cluster, unless a quorum is enough", () => {
   const members = withFailures(5);
   const failure = "2 of 3 members pass; token-6 fails at chain of trust.";
   expect(isAccepted(reportOf({ members }))).toBe(false);
@@ -143,7 +143,7 @@ test("one member that fails is one too many, unless a quorum is enough", () => {
   expect(isAccepted(reportOf({ members: withFailures(0, 5) }, true))).toBe(false);
 });
 
-test("two signed logs are the end of it, even where a quorum would be enough", () => {
+test("a fork fails the cluster, even if a quorum would be enough", () => {
   const word = (root: string) => ({
     wallet: addressIn(5),
     checkpoint: { beginning: "be", index: 9, logRoot: root, stateHash: "55" },
@@ -162,14 +162,14 @@ test("two signed logs are the end of it, even where a quorum would be enough", (
   expect(table).toMatch(/NOT verified: 3 of 3 members pass; two logs were signed\.$/);
 });
 
-test("before mandate 1, or without members, there is nothing to verify", () => {
+test("a cluster before mandate 1, or without members, is not verified", () => {
   const cluster = { ...onChain, view: { ...onChain.view, mandate: mandate(0) } };
   expect(isAccepted(reportOf({ cluster }))).toBe(false);
   expect(tableOf(reportOf({ cluster }))).toMatch(/; the contract's mandate 1 has not begun\.$/);
   expect(isAccepted(reportOf({ members: [] }))).toBe(false);
 });
 
-test("the node that was asked about must pass, whoever else does", () => {
+test("the given node must pass, even if all members do", () => {
   const endpoint = "http://elsewhere:8080";
   const reason = "it answers for a stranger";
   const unknown = reportOf({ given: { endpoint, reason } }, true);
@@ -189,7 +189,7 @@ test("the node that was asked about must pass, whoever else does", () => {
   );
 });
 
-test("a TLS key is recommended only of a member that passes, in a cluster that is verified", () => {
+test("pinning a TLS key is suggested only for a passing member of a verified cluster", () => {
   const members = passing.map((member) => ({ ...member, pin: `sha256//${member.slot}` }));
   const report = reportOf({ members });
   expect(tableOf(report)).toContain("  curl -k --pinnedpubkey 'sha256//0' http://10.0.0.1:8080/st");
@@ -200,7 +200,7 @@ test("a TLS key is recommended only of a member that passes, in a cluster that i
   expect(tableOf(reportOf({ members: failing }, true))).toContain("'sha256//1'");
 });
 
-test("nothing is verified by the contract that only the node names", () => {
+test("a cluster is not verified against a contract that only the node names", () => {
   const nodeUrl = "http://10.0.0.1:8080";
   for (const members of [passing, withFailures(5)]) {
     const { place, ...report } = reportOf({ members }, true);
@@ -213,7 +213,7 @@ test("nothing is verified by the contract that only the node names", () => {
   }
 });
 
-test("it says what was not pinned, whose root it is not, and who is behind", () => {
+test("the report shows an unpinned contract, a root that is not Intel's, and lagging members", () => {
   const { place, trust, ...report } = reportOf({
     members: passing.map((member) => ({ ...member, ownRoot: "Simulated SGX Root CA" })),
     logs: { forks: [], common: null, laggards: [addressIn(5)] },
@@ -236,7 +236,7 @@ test("it says what was not pinned, whose root it is not, and who is behind", () 
   );
 });
 
-test("a refusal without a table says how to trust another root, too", () => {
+test("a one-line refusal also explains how to trust another root", () => {
   const members = withFailures(0, 1, 5);
   expect(refusalOf(reportOf({ members }))).toMatch(/^NOT verified: 0 of 3 [^.]*\.$/);
   const simulated = members.map((member) => ({ ...member, ownRoot: "Simulated SGX Root CA" }));
@@ -257,7 +257,7 @@ test("one example shows how to pin the key of a member that passes", () => {
   ]);
 });
 
-test("the command that it shows is its own, whatever endpoint was registered", () => {
+test("the suggested curl command contains nothing of a registered endpoint's path", () => {
   const endpoint = "https://10.0.0.1/$(reboot);reboot";
   const members = passing.map((member) => ({ ...member, endpoint, pin: "sha256//0" }));
   expect(tableOf(reportOf({ members })).match(/^ {2}curl .*/gm)).toEqual([
@@ -265,7 +265,7 @@ test("the command that it shows is its own, whatever endpoint was registered", (
   ]);
 });
 
-test("programs get all of it", () => {
+test("the JSON output contains the whole verdict", () => {
   const document = JSON.parse(JSON.stringify(documentOf(reportOf({ members: withFailures(1) }))));
   expect(document).toMatchObject({
     verified: false,

@@ -23,7 +23,7 @@ function find(said: Partial<NodeAnswers>, change: Partial<MemberRecord> = {}) {
 const failuresOf = (...given: Parameters<typeof find>) =>
   find(...given).filter(({ result }) => result === "failed");
 
-test("a member that sees the cluster as the contract has it passes", () => {
+test("a member whose view of the cluster matches the contract passes", () => {
   expect(find({}).map(({ check, result, actual }) => [check, result, actual])).toEqual([
     ["standing", "ok", "a member"],
     ["cluster", "ok", `contract ${onChain.contract} on chain ${onChain.chainId}`],
@@ -40,10 +40,13 @@ const wrongStatus: readonly (readonly [string, Partial<StatusAnswer>])[] = [
   ["leader", { leader: { slot: 0, wallet: addressIn(0), endpoint: "http://10.0.0.1:8080" } }],
   ["leader", { leader: null }],
 ];
-test.each(wrongStatus)("another %s than the contract's fails alone", (check, change) => {
-  const failures = failuresOf({ status: answer(statusBy(0, change)) });
-  expect(failures.map((failure) => failure.check)).toEqual([check]);
-});
+test.each(wrongStatus)(
+  "a %s that differs from the contract's fails only that check",
+  (check, change) => {
+    const failures = failuresOf({ status: answer(statusBy(0, change)) });
+    expect(failures.map((failure) => failure.check)).toEqual([check]);
+  },
+);
 
 const altered = (change: Partial<MembersAnswer[number]>): MembersAnswer =>
   membersSaid().map((row) => (row.slot === 5 ? { ...row, ...change } : row));
@@ -54,19 +57,19 @@ test.each<readonly [string, MembersAnswer, RegExp]>([
   ["another instance", altered({ instanceId: "99".repeat(20) }), /instance (99){20}, /],
   ["another token", altered({ tokenId: "7" }), /^slot 5, token 7, /],
   ["a member less", membersSaid().slice(1), /^2 in slots 1, 5$/],
-])("a roster with %s fails, and shows it", (_what, rows, actual) => {
+])("a roster with %s fails, and the difference is shown", (_what, rows, actual) => {
   const failures = failuresOf({ members: answer(rows) });
   expect(failures.map(({ check }) => check)).toEqual(["members"]);
   expect(failures[0]?.actual).toMatch(actual);
 });
 
-test("who waits to become a member is none", () => {
+test("a pending node does not count as a member", () => {
   const [waiting] = membersSaid().map((row) => ({ ...row, slot: 7, role: "pending" }));
   const rows = [...membersSaid(), ...(waiting === undefined ? [] : [waiting])];
   expect(failuresOf({ members: answer(rows) })).toEqual([]);
 });
 
-test("a revoked member fails for as long as it is on the roster; one that leaves does not", () => {
+test("a revoked member fails while it is on the roster, but a departing member passes", () => {
   expect(failuresOf({}, { revoked: true })).toEqual([
     {
       group: "roster",
@@ -79,7 +82,7 @@ test("a revoked member fails for as long as it is on the roster; one that leaves
   expect(failuresOf({}, { departing: true })).toEqual([]);
 });
 
-test("what is not answered is not taken for granted", () => {
+test("a missing response fails or skips its checks", () => {
   const findings = find({ status: none, members: none });
   expect(findings.map(({ check, result }) => `${check}: ${result}`)).toEqual([
     "standing: ok",

@@ -7,7 +7,7 @@ import { attempt } from "../../../../scripts/operations/worker/attempt.ts";
 import type { Market } from "../../../../scripts/operations/worker/market.ts";
 import type { Ended, Task } from "../../../../scripts/operations/worker/program.ts";
 
-test("a job tells its progress, and ends at its deadline also when no member answers", async () => {
+test("a job reports its progress, and stops at its deadline even if no member responds", async () => {
   const job = description.parse({
     kind: "wasm",
     module: "a".repeat(32),
@@ -121,7 +121,7 @@ async function success(reward: string, options: { readonly shareOutput?: true } 
   return calls;
 }
 
-test("a paid job's output is followed only if the worker chooses so, and a result counts without names", async () => {
+test("a paid job's output is streamed only if the worker opts in, and a result is submitted without names if they are refused", async () => {
   const submissions = [["file"], "no names"];
   expect(await success("1")).toEqual(submissions);
   expect(await success("1", { shareOutput: true })).toEqual(["the answer", ...submissions]);

@@ -1,12 +1,12 @@
 import { expect, test } from "vitest";
 import { spawned } from "../../../../scripts/operations/worker/child.ts";
 
-test("a terminal's Ctrl-C reaches the worker alone: its jobs are in groups of their own", async () => {
+test("jobs run in their own process groups, so Ctrl-C reaches only the worker", async () => {
   const { pid, ended } = spawned("sh", ["-c", "ps -o pgid= -p $$"], process.env);
   expect(Number((await ended).output)).toBe(pid);
 });
 
-test("the last line that is a percentage alone is its progress", async () => {
+test("a job's progress is the last line that is only a percentage", async () => {
   const progressOf = async (text: string) => {
     const { ended, progress } = spawned("printf", ["%b", text], process.env);
     await ended;

@@ -48,7 +48,7 @@ async function toldOf(
   return told;
 }
 
-test("a worker settles what it earned, and says what is in the way", async () => {
+test("a worker settles the jobs that it earned, and reports any obstacle", async () => {
   expect(await toldOf({}, cost)).toEqual(["c5: not settled yet: it was asked to settle it"]);
   expect(await toldOf({ status: "failed", isHalved: true }, cost)).toHaveLength(1);
   expect(await toldOf({ status: "failed", isHalved: true }, cost, "0x")).toEqual([
@@ -62,7 +62,7 @@ test("a worker settles what it earned, and says what is in the way", async () =>
   ]);
 });
 
-test("what others earned, or nobody, is left to them", async () => {
+test("a worker does not settle jobs that it did not earn", async () => {
   expect(await toldOf({ worker: `0x${"b0".repeat(20)}` }, cost)).toEqual([]);
   expect(await toldOf({ status: "failed" }, cost)).toEqual([]);
   expect(await toldOf({ chain: null }, cost)).toEqual([]);

@@ -14,7 +14,7 @@ function logTo(failures: Error[]) {
 
 const unknown = { outcome: "indefinite", idempotencyKey: null } as const;
 
-test("a piece without an answer is sent again as it was", async () => {
+test("an unacknowledged piece is sent again unchanged", async () => {
   const { log, sent } = logTo([new UnansweredError("no leader", unknown)]);
   for (const text of ["one", "two"]) {
     log.add(text);
@@ -24,14 +24,14 @@ test("a piece without an answer is sent again as it was", async () => {
   expect(sent).toEqual([first, first, { offset: 3, text: "two" }]);
 });
 
-test("of a flood the end is sent, after a note", async () => {
+test("a flood of output is cut to its end, after a note", async () => {
   const { log, sent } = logTo([]);
   log.add(`${"x".repeat(100_000)}end`);
   await log.flush();
   expect(sent.map(({ text }) => text).join("")).toMatch(/^\n\[50851 characters.*\]\nx{49149}end$/);
 });
 
-test("a member that knows no logs is not asked again", async () => {
+test("no more output is sent to a member without the log route", async () => {
   const problem = { status: 404, code: "route.unknown", title: "No", outcome: "definite" } as const;
   const { log, sent } = logTo([new RefusedError(problem, unknown)]);
   for (const text of ["one", "two"]) {

@@ -24,7 +24,7 @@ test("a token goes with every call that may need one", async () => {
   expect(heard).toEqual(paths.map((path) => [path, "mine"]));
 });
 
-test("a refusal of a file is final, and said in its own words; what one member lacks, another may have", async () => {
+test("a refused file is not retried, but a missing file is requested from the next member", async () => {
   const asked: string[] = [];
   const refusing = (code: number, detail: string) =>
     serveHttp(({ url = "" }, response) => {
@@ -42,7 +42,7 @@ test("a refusal of a file is final, and said in its own words; what one member l
   expect(asked).toEqual(["not here", "no room"]);
 });
 
-test("a file waits for members that have no leader for a moment", async () => {
+test("a file transfer waits while the members have no leader", async () => {
   let asked = 0;
   const member = await serveHttp(({ url = "" }, response) => {
     if (open.includes(url)) return void response.end(status);
@@ -56,7 +56,7 @@ test("a file waits for members that have no leader for a moment", async () => {
   expect(asked).toBe(2);
 });
 
-test("a nonce from when this machine's clock was ahead is learnt from", async () => {
+test("a signed call continues after a nonce that was used while the clock was ahead", async () => {
   const used = Date.now() + 86_400_000;
   const said: number[] = [];
   const member = await serveHttp(async (request, response) => {

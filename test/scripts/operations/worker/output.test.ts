@@ -5,7 +5,7 @@ import { expect, test } from "vitest";
 import { outputMax, outputOf, textWith } from "../../../../scripts/operations/worker/output.ts";
 import { temporaryFolder } from "../../../support/folders.ts";
 
-test("a result is the plain files, also of folders, in the order of their paths", async () => {
+test("a result is the regular files, including those in folders, sorted by path", async () => {
   const [folder, elsewhere] = [temporaryFolder(), temporaryFolder()];
   await mkdir(join(folder, "frames/empty"), { recursive: true });
   const paths = ["Bericht März.txt", "frames/a.txt", "z"];
@@ -37,13 +37,13 @@ test("a job's text stays as it is for one file, and within its limit for the mos
   expect(text.match(/^c{59} /gm)).toHaveLength(outputMax.files);
 });
 
-test("folders count towards a bound too", async () => {
+test("folders count towards the limit on entries", async () => {
   const folder = temporaryFolder();
   for (let each = 0; each <= outputMax.entries; each++) await mkdir(join(folder, `${each}`));
   await expect(outputOf(folder)).rejects.toThrow("too many entries: expected at most 1024");
 });
 
-test("all of them together have a bound", async () => {
+test("the total size of the files is limited", async () => {
   const folder = temporaryFolder();
   await writeFile(join(folder, "a"), "a");
   await writeFile(join(folder, "b"), "");
@@ -51,7 +51,7 @@ test("all of them together have a bound", async () => {
   await expect(outputOf(folder)).rejects.toThrow("too large");
 });
 
-test("so has their number", async () => {
+test("the number of files is limited", async () => {
   const folder = temporaryFolder();
   for (let each = 0; each <= outputMax.files; each++) await writeFile(join(folder, `${each}`), "");
   await expect(outputOf(folder)).rejects.toThrow("257 files: expected at most 256");

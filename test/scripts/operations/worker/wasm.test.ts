@@ -68,42 +68,42 @@ test("a module reads its inputs, and writes its result", async () => {
   expect(await readFile(join(output, "words"), "utf8")).toBe("4");
 });
 
-test("files that it writes into folders are a part of its result", async () => {
+test("files that a module writes into folders are part of its result", async () => {
   const { output, running } = await beginOwn("makesFolder");
   expect(await running.ended).toEqual({ exitCode: 0, output: "" });
   expect(await readdir(output, { recursive: true })).toEqual(["d", "d/f"]);
 });
 
-test("it comes to nothing else on this machine", async () => {
+test("a module cannot read other files on this machine", async () => {
   const { running } = await begin(["../secret"]);
   expect((await running.ended).exitCode).toBeGreaterThan(0);
 });
 
-test("it makes no links, which would lead out of its folder", async () => {
+test("a module cannot create links", async () => {
   const { output, running } = await beginOwn("links");
   expect(await running.ended).toEqual({ exitCode: 0, output: "" });
   expect(await readdir(output)).toEqual([]);
 });
 
-test("it gets no function but those of WASI", async () => {
+test("a module can import only WASI functions", async () => {
   const { exitCode, output } = await (await beginOwn("evaluates")).running.ended;
   expect([exitCode, output]).toEqual([1, expect.stringContaining('Import #0 "constructor"')]);
 });
 
-test("its variables are for the module, and no settings of what runs it", async () => {
+test("a module's variables do not affect the process that runs it", async () => {
   const env = { NODE_OPTIONS: "--nonsense", two: "lines\nof it" };
   const { running } = await beginOwn("printsVariables", env);
   const output = "NODE_OPTIONS=--nonsense\0two=lines\nof it\0";
   expect(await running.ended).toEqual({ exitCode: 0, output });
 });
 
-test("one that is stopped has ended", async () => {
+test("a stopped module ends without an exit code", async () => {
   const { running } = await begin(["text"]);
   await running.stop();
   expect((await running.ended).exitCode).toBeNull();
 });
 
-test("one that never ends does so once its worker was killed", async () => {
+test("an endless module stops once its worker is killed", async () => {
   const folder = temporaryFolder();
   await mkdir(join(folder, "inputs"));
   const its = { kind: "wasm", module: "a".repeat(32), requirements: { cpu: 1, memoryMb: 64 } };
@@ -133,7 +133,7 @@ test("one that never ends does so once its worker was killed", async () => {
   await expect.poll(isThere).toBe(false);
 });
 
-test("one that rests when its worker is killed is ended by the next run", async () => {
+test("a module that is paused when its worker is killed is stopped by the next run", async () => {
   const owner = `test-${randomUUID()}`;
   const { remove, ...folders } = await openFolders(owner);
   const its = { kind: "wasm", module: "a".repeat(32), requirements: { cpu: 1, memoryMb: 64 } };
@@ -149,7 +149,7 @@ test("one that rests when its worker is killed is ended by the next run", async 
   await remove();
 });
 
-test.runIf(process.getuid?.() === 0)("what another user put there is left alone", async () => {
+test.runIf(process.getuid?.() === 0)("another user's folders are not removed", async () => {
   const owner = `test-${randomUUID()}`;
   const { folder, remove } = await openFolders(owner);
   await chown(folder, 65_534, 65_534);

@@ -29,14 +29,14 @@ function workerWith(heard: unknown[], options: Pick<WorkerOptions, "jobsMax" | "
   });
 }
 
-test("a worker says that it takes no more as soon as it has claimed its last job", async () => {
+test("a worker reports that it is not free as soon as it has claimed its last job", async () => {
   const heard: unknown[] = [];
   const finishing = new AbortController().signal;
   expect(await workerWith(heard, { jobsMax: 1, finishing })).toEqual(["lost"]);
   expect(heard).toEqual(["register", "claim", { free: false }]);
 });
 
-test("so does one that is to finish", async () => {
+test("a finishing worker reports that it is not free", async () => {
   const heard: unknown[] = [];
   const finishing = AbortSignal.abort();
   expect(await workerWith(heard, { jobsMax: null, finishing })).toEqual([]);

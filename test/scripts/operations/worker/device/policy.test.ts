@@ -23,7 +23,7 @@ test.each([
   ["it is hot", { celsius: 81 }, {}, "81 °C"],
   ["it is not the time", {}, { hours: { from: 22, to: 7 } }, "from 22 to 7"],
   ["it is not the time yet", {}, { hours: { from: 13, to: 20 } }, "from 13 to 20"],
-])("it stops at once when %s, and says so", (_, readings, limits, why) => {
+])("a device stops at once when %s, and reports why", (_, readings, limits, why) => {
   const state = after(free, { ...idle, ...readings }, { ...policy, ...limits }, noon);
   expect(state).toMatchObject({ isFree: false, why: expect.stringContaining(why) });
 });
@@ -38,12 +38,12 @@ test.each([
   expect(after(free, { ...idle, ...readings }, { ...policy, ...limits }, noon)).toEqual(free);
 });
 
-test("it begins with the first look that finds nothing against it", () => {
+test("a device starts at the first reading without an objection", () => {
   expect(after(beginning(0), idle, policy, noon)).toEqual(free);
   expect(after(beginning(0), { ...idle, busy: 1 }, policy, noon)).toMatchObject({ isFree: false });
 });
 
-test("a load that stays near the limit doesn't have it go back and forth", () => {
+test("a load near the limit does not make the device flap", () => {
   let state: State = free;
   const seen = [0.26, 0.24, 0.26, 0.24].flatMap((busy) => Array(60).fill(busy) as number[]);
   const changes = seen.filter((busy, nth) => {
@@ -56,7 +56,7 @@ test("a load that stays near the limit doesn't have it go back and forth", () =>
 
 const look = fc.record({ busy: fc.double({ min: 0, max: 1, noNaN: true }), ms: fc.nat(20_000) });
 
-test("whatever is read: it is free only after a calm minute, and gives back what waited too long", () => {
+test("a device is free only after a calm minute, and gives back jobs that waited too long, for any readings", () => {
   fc.assert(
     fc.property(fc.array(look, { minLength: 1, maxLength: 60 }), (looks) => {
       let state: State = free;

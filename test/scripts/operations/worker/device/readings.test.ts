@@ -34,25 +34,25 @@ test.each([
   ["one with it", { BAT0: battery, AC: { type: "Mains", online: "1" } }, true, 41],
   ["a machine with a wireless mouse", { mouse }, null, null],
   ["one without any of it", {}, null, null],
-])("the power of %s", async (_, supplies, isOnMains, charge) => {
+])("the power state of %s is read", async (_, supplies, isOnMains, charge) => {
   expect(await powerIn(await folderWith(supplies))).toEqual({ isOnMains, battery: charge });
 });
 
-test("the hottest part counts", async () => {
+test("the temperature is that of the hottest zone", async () => {
   const zones = { thermal_zone0: { temp: "41000" }, thermal_zone1: { temp: "83500" } };
   const others = { cooling_device0: { temp: "99000" }, thermal_zone2: {} };
   expect(await celsiusIn(await folderWith({ ...zones, ...others }))).toBe(83.5);
   expect(await celsiusIn("/nowhere")).toBeNull();
 });
 
-test("macOS says it in words", () => {
+test("the output of macOS's pmset is parsed", () => {
   const drained = "Now drawing from 'Battery Power'\n -InternalBattery-0\t87%; discharging; 5:12";
   expect(powerSaid(drained)).toEqual({ isOnMains: false, battery: 87 });
   expect(powerSaid("Now drawing from 'AC Power'\n")).toEqual({ isOnMains: true, battery: null });
   expect(powerSaid("")).toEqual({ isOnMains: null, battery: null });
 });
 
-test("what jobs use doesn't count as its owner's", () => {
+test("processor time used by jobs does not count as the owner's", () => {
   const cpu = (user: number, idle: number) => ({ times: { user, idle, nice: 0, sys: 0, irq: 0 } });
   const [before, now] = [
     [cpu(0, 0), cpu(0, 0)],
