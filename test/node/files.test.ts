@@ -35,7 +35,7 @@ function problemsOf(paths: Partial<FilePaths>): readonly string[] {
 const pemOf = (key: { export(options: { type: "pkcs8"; format: "pem" }): string | Buffer }) =>
   String(key.export({ type: "pkcs8", format: "pem" }));
 
-test("Intel's root is trusted where no other is named, and any image accepted", () => {
+test("Intel's root is trusted and any image is accepted by default", () => {
   const { attestationRoot, ...others } = filesOf({});
   // The fingerprint that Intel publishes.
   expect(attestationRoot.x509.fingerprint256.replaceAll(":", "")).toBe(
@@ -54,7 +54,7 @@ test("a root is read as PEM and as DER", async () => {
 
 const registers = { mrTd: "7D".repeat(48), rtmr1: "01".repeat(48), rtmr2: "02".repeat(48) };
 
-test("measurements are read in either case of letters, RTMR0 only where it is given", () => {
+test("measurements are read in upper or lower case, and RTMR0 is optional", () => {
   const image = { name: "dstack-0.5.8", ...registers };
   const list = JSON.stringify([image, { ...image, rtmr0: "00".repeat(48) }]);
   expect(filesOf({ osMeasurements: written(list) }).osMeasurements).toEqual([
@@ -69,13 +69,13 @@ test.each([
   ["a short register", JSON.stringify([{ name: "a", ...registers, rtmr1: "01" }]), "0.rtmr1"],
   ["a missing register", JSON.stringify([{ name: "a", mrTd: registers.mrTd }]), "0.rtmr1"],
   ["an unknown register", JSON.stringify([{ name: "a", ...registers, rtmr3: "" }]), "rtmr3"],
-])("a list of measurements with %s is refused, and the place is named", (_, content, place) => {
+])("a list of measurements with %s is refused with the position", (_, content, place) => {
   expect(problemsOf({ osMeasurements: written(content) })).toEqual([
     expect.stringContaining(place),
   ]);
 });
 
-test("a certificate is read with its key, and refused with another's", async () => {
+test("a certificate is accepted with its own key, and refused with another key", async () => {
   const own = await createTlsIdentity("node.example");
   const { privateKey: foreign } = generateKeyPairSync("ec", { namedCurve: "P-256" });
   const certificate = written(own.certificate);
@@ -90,7 +90,7 @@ test("a certificate is read with its key, and refused with another's", async () 
   ]);
 });
 
-test("all files that cannot be used are told at once, each with its variable and what is wrong", () => {
+test("all unusable files are reported together, each with its variable and problem", () => {
   const none = join(temporaryFolder(), "none");
   const other = written("something else");
   const problems = problemsOf({

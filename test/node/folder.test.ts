@@ -5,7 +5,7 @@ import { makeFolder, makePrivateFolder } from "../../node/src/folder.ts";
 import { reasonOf } from "../../scripts/lib/failure.ts";
 import { temporaryFolder } from "../support/folders.ts";
 
-test("a folder is made with all that is missing above it, which is told", async () => {
+test("makeFolder creates missing parents and returns the folders that it created", async () => {
   const top = join(temporaryFolder(), "some");
   const whole = join(top, "where");
   expect(await makeFolder(whole)).toEqual([top, whole]);
@@ -13,7 +13,7 @@ test("a folder is made with all that is missing above it, which is told", async 
   expect(existsSync(whole)).toBe(true);
 });
 
-test("a private folder is closed to others, also one that was open to them", async () => {
+test("a private folder is closed to other users, even if it existed and was open", async () => {
   const folder = join(temporaryFolder(), "new");
   const modeOf = () => statSync(folder).mode & 0o777;
   expect(await makePrivateFolder(folder)).toEqual([folder]);
@@ -23,7 +23,7 @@ test("a private folder is closed to others, also one that was open to them", asy
   expect(modeOf()).toBe(0o700);
 });
 
-test("a file is in the way", async () => {
+test("makeFolder fails if a file is in the way", async () => {
   const file = join(temporaryFolder(), "file");
   writeFileSync(file, "");
   await expect(makeFolder(file)).rejects.toMatchObject({ code: "EEXIST" });
@@ -31,7 +31,7 @@ test("a file is in the way", async () => {
 });
 
 test.runIf(process.platform === "linux")(
-  "where the system makes no folders, it ends and says so",
+  "makeFolder fails with a reason where the system allows no folders",
   async () => {
     const reason = await makeFolder("/proc/x/y").catch(reasonOf);
     expect(reason).toBe(
@@ -40,7 +40,7 @@ test.runIf(process.platform === "linux")(
   },
 );
 
-test("no program has the system make a path at once, which may never end", () => {
+test("no source file uses recursive mkdir, which may loop forever", () => {
   const makers = ["node/src", "scripts", "simulator/src"].flatMap((cwd) =>
     globSync("**/*.{ts,js}", { cwd })
       .map((file) => join(cwd, file))

@@ -75,7 +75,7 @@ const ways = kept.flatMap((each) => {
 });
 
 describe.each(ways)("data of $commit, with a snapshot: $withSnapshot", (each) => {
-  test("a member goes on from them, and finds no checkpoint wrong", async () => {
+  test("a member resumes from the data, and finds no wrong checkpoint", async () => {
     const { snapshot, entries } = await recovered(each.commit, each.withSnapshot);
     expect(snapshot !== null).toBe(each.withSnapshot);
     const replicated = createReplicated(options);
@@ -101,7 +101,7 @@ describe.each(ways)("data of $commit, with a snapshot: $withSnapshot", (each) =>
     });
   });
 
-  test("a repeated increment gets its first answer", async () => {
+  test("a repeated increment gets its first response", async () => {
     const { snapshot, entries } = await recovered(each.commit, each.withSnapshot);
     const machine = createStateMachine(options);
     if (snapshot !== null) {

@@ -94,7 +94,7 @@ test.each([
   expect(() => pemIn(Buffer.from(text))).toThrow(problem);
 });
 
-test("an environment file is brought into the form that hosts read, or refused by line", () => {
+test("an environment file is normalized for hosts, or refused with the line number", () => {
   const saved = utf16("A=1\r\n# B=2\r\n\r\nexport C=x=y\r\n D = ü \r\n");
   expect(readEnvironmentText(fileWith(saved))).toBe("A=1\n# B=2\n\nC=x=y\nD=ü\n");
   expect(readEnvironmentText(fileWith(`A="1"\nB=''\nC='a #b'`))).toBe("A=1\nB=\nC='a #b'");

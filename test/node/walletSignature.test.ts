@@ -47,6 +47,6 @@ test.each([
   `0x${"11".repeat(64)}1f`,
   `0x${"00".repeat(64)}1b`,
   `0x${"ff".repeat(64)}1b`,
-])("%j is no signature", (text) => {
+])("%j is not a signature", (text) => {
   expect(standardSignature(text)).toBeNull();
 });

@@ -5,7 +5,7 @@ import { intelRoot } from "../../../node/src/tee/quote/intelRoot.ts";
 import { createTlsIdentity } from "../../../node/src/transport/identity.ts";
 import { configOf, least, problemsOf } from "./support.ts";
 
-test("what a node cannot guess is enough; the rest has the protocol's defaults", () => {
+test("only the required variables are needed, and the others have defaults", () => {
   expect(configOf({})).toEqual({
     rpcUrls: ["http://127.0.0.1:8545"],
     rpcQuorum: 1,
@@ -71,7 +71,7 @@ test("what a node cannot guess is enough; the rest has the protocol's defaults",
   });
 });
 
-test("every variable has its place", () => {
+test("every variable is read into its config field", () => {
   const config = configOf({
     RPC_URLS: "https://a:1, https://b/{key}/x,http://c?k={key}&l",
     RPC_KEYS: "b-1, c_2",
@@ -132,11 +132,11 @@ test("every variable has its place", () => {
   });
 });
 
-test("unless it is said, a majority of the RPC endpoints must agree", () => {
+test("RPC_QUORUM defaults to a majority of the RPC endpoints", () => {
   expect(configOf({ RPC_URLS: "https://a,https://b,https://c" }).rpcQuorum).toBe(2);
 });
 
-test("all problems come at once, each with what was wrong and what was expected", () => {
+test("all problems are reported together, each with what was wrong and what was expected", () => {
   const environment = {
     RPC_URLS: undefined,
     HTTP_PORT: "80a",
@@ -183,11 +183,11 @@ test.each([
   ]);
 });
 
-test("a policy on security updates names Intel's statuses and never Revoked", () => {
+test("TCB_POLICY accepts Intel's statuses except Revoked", () => {
   expect(problemsOf({ TCB_POLICY: "UpToDate,Revoked" })[0]).toMatch(/^TCB_POLICY: expected some/);
 });
 
-test("sites whose pages may write are named as browsers name them", () => {
+test("CORS_ORIGINS accepts only origins in the form that browsers send", () => {
   const origins = ["https://app.example", "http://localhost:3000"];
   const read = readConfig({ ...least, CORS_ORIGINS: origins.join(", ") });
   expect(read).toMatchObject({ config: { corsOrigins: origins } });
@@ -217,7 +217,7 @@ test.each([
   expect(problems.join()).not.toContain("hunter2");
 });
 
-test("a quorum larger than the number of endpoints can never be had", () => {
+test("an RPC quorum larger than the number of endpoints is refused", () => {
   expect(problemsOf({ RPC_URLS: "https://a,https://b", RPC_QUORUM: "3" })).toEqual([
     "RPC_QUORUM: expected at most the number of RPC_URLS, 2, got 3",
   ]);
@@ -226,12 +226,12 @@ test("a quorum larger than the number of endpoints can never be had", () => {
 const files = { TLS_CERT: "/cert.pem", TLS_KEY: "/key.pem" };
 const secure = { ENDPOINT: "https://node.example" };
 
-test("a certificate from outside is named by two files", () => {
+test("TLS_CERT and TLS_KEY configure a certificate from files", () => {
   const kind = { kind: "files", certificate: "/cert.pem", key: "/key.pem" };
   expect(configOf({ ...secure, ...files }).tls).toEqual(kind);
 });
 
-test("TLS may end in front of a node that speaks none", () => {
+test("an https endpoint is allowed with TLS=off, for a proxy that terminates TLS", () => {
   expect(configOf({ ...secure, TLS: "off" }).tls).toEqual({ kind: "off" });
 });
 
@@ -254,22 +254,22 @@ test.each<readonly [Readonly<Record<string, string>>, string]>([
     "CLIENT_CA: expected TLS=attested or TLS_CERT beside it: certificates come by TLS",
   ],
   [files, "ENDPOINT: expected an https URL, as TLS_CERT has this node speak TLS"],
-])("variables of TLS that contradict one another are refused: %j", (environment, problem) => {
+])("conflicting TLS variables are refused: %j", (environment, problem) => {
   expect(problemsOf(environment)).toEqual([problem]);
 });
 
-test("what is wrong with the chain's variables hides nothing that is wrong with those of TLS", () => {
+test("a problem with the chain's variables does not hide one with the TLS variables", () => {
   const names = problemsOf({ RPC_QUORUM: "none", TLS_CERT: "/cert.pem" }).map(
     (problem) => problem.split(":")[0],
   );
   expect(names).toEqual(["RPC_QUORUM", "TLS_KEY"]);
 });
 
-test("a long value is cut in its problem", () => {
+test("a long value is truncated in the error message", () => {
   expect(problemsOf({ HTTP_PORT: "9".repeat(5_000) })[0]?.length).toBeLessThan(150);
 });
 
-test("a variable that is set to nothing counts as unset", () => {
+test("an empty variable counts as unset", () => {
   expect(configOf({ HTTP_PORT: "", PCCS_URL: "", REMOVE_AFTER_MS: "" })).toEqual(configOf({}));
   expect(problemsOf({ ENDPOINT: "" })[0]).toMatch(/^ENDPOINT: not set; expected an http URL/);
 });
@@ -282,14 +282,17 @@ test.each([
   ["CLIENT_ID", "CLIENT_CA"],
   ["DATABASE_URI", "DATABASE_URL"],
   ["SERVICE", "SERVICES"],
-])("%s may be another program's: the node starts, and warns that %s is near", (name, near) => {
-  const warnings = [`${name}: unknown variable; did you mean ${near}?`];
-  expect(readConfig({ ...least, [name]: "1" })).toMatchObject({ ok: true, warnings });
-  // One that is missing may be the one that was mistyped.
-  expect(problemsOf({ ENDPOINT: undefined, [name]: "1" })).toEqual(
-    expect.arrayContaining(warnings),
-  );
-});
+])(
+  "%s may belong to another program, so the node starts and suggests %s in a warning",
+  (name, near) => {
+    const warnings = [`${name}: unknown variable; did you mean ${near}?`];
+    expect(readConfig({ ...least, [name]: "1" })).toMatchObject({ ok: true, warnings });
+    // One that is missing may be the one that was mistyped.
+    expect(problemsOf({ ENDPOINT: undefined, [name]: "1" })).toEqual(
+      expect.arrayContaining(warnings),
+    );
+  },
+);
 
 test.each([
   ["SUSPECT_MS", "SUSPECT_AFTER_MS"],
@@ -302,7 +305,7 @@ test.each([
   ]);
 });
 
-test("what has nothing to do with a node is passed over", () => {
+test("unrelated variables are ignored", () => {
   const others = {
     PATH: "/bin",
     HOME: "/root",
@@ -320,7 +323,7 @@ test("what has nothing to do with a node is passed over", () => {
   expect(configOf(others)).toEqual(configOf({}));
 });
 
-test("a database's password has a place outside its URL, whatever is in it", () => {
+test("DATABASE_PASSWORD is added to the database URL, whatever characters it contains", () => {
   const DATABASE_URL = "postgres://jobs@host/jobs?sslmode=verify-full";
   const { databaseUrl } = configOf({ DATABASE_URL, DATABASE_PASSWORD: "a&host=b%20 +/@" });
   expect(new Client({ connectionString: databaseUrl ?? "" })).toMatchObject({
@@ -333,7 +336,7 @@ test("a database's password has a place outside its URL, whatever is in it", () 
   expect(configOf({ DATABASE_PASSWORD: "hunter2" }).databaseUrl).toBe(null);
 });
 
-test("a reputation book is an address, on the cluster's chain or another", () => {
+test("REPUTATION_BOOK is an address on the cluster's chain or on another chain", () => {
   const REPUTATION_BOOK = `0x${"aB".repeat(20)}`;
   const address = REPUTATION_BOOK.toLowerCase();
   expect(configOf({ REPUTATION_BOOK }).reputationBook).toEqual({ address, rpcUrls: undefined });
@@ -354,7 +357,7 @@ test("a reputation book is an address, on the cluster's chain or another", () =>
   ]);
 });
 
-test("the store's root has a hashed password, or none that fits, and never one in clear", () => {
+test("ROOT_PASSWORD accepts a hash or none, but never a plaintext password", () => {
   const rootOf = (ROOT_PASSWORD: string) => readConfig({ ...least, ROOT_PASSWORD });
   const hash = `scrypt:${"ab".repeat(16)}:${"cd".repeat(32)}`;
   expect(rootOf(hash)).toMatchObject({ config: { rootPassword: hash } });
@@ -362,7 +365,7 @@ test("the store's root has a hashed password, or none that fits, and never one i
   expect(rootOf("hunter2")).toMatchObject({ problems: [expect.stringContaining("ROOT_PASSWORD")] });
 });
 
-test("a PCCS may have any certificate that is named, also that of no authority", async () => {
+test("PCCS_CERTIFICATE accepts any certificate, even one that is not a CA", async () => {
   const { certificate } = await createTlsIdentity("pccs.example");
   const read = (PCCS_CERTIFICATE: string) => readConfig({ ...least, PCCS_CERTIFICATE });
   expect(read(certificate)).toMatchObject({ ok: true, config: { pccsCertificate: certificate } });
@@ -370,7 +373,7 @@ test("a PCCS may have any certificate that is named, also that of no authority",
   expect(read("pccs.pem")).toMatchObject({ ok: false, problems });
 });
 
-test("the authority of clients is a certificate, with or without what PEM puts around it", () => {
+test("CLIENT_CA accepts a certificate as PEM or as bare base64", () => {
   const authorityOf = (CLIENT_CA: string) =>
     readConfig({ ...least, ...secure, TLS: "attested", CLIENT_CA });
   const [, base64 = ""] = /-----\n([^-]*)/.exec(intelRoot) ?? [];

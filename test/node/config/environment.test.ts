@@ -42,7 +42,7 @@ const required = {
   PEER_ENDPOINT: "b:1",
 };
 
-test("the page lists every variable once, with the default that it has", () => {
+test("the docs list every variable once, with its actual default", () => {
   expect(sorted(documented.flatMap(([names = ""]) => namesIn(names)))).toEqual(
     sorted(variableNames),
   );
@@ -55,7 +55,7 @@ test("the page lists every variable once, with the default that it has", () => {
   expect(readConfig({ ...Object.fromEntries(told), ...required })).toEqual(readConfig(required));
 });
 
-test("the measured text has every variable, and its defaults are the node's own", () => {
+test("the measured compose file has every variable, with the node's own defaults", () => {
   expect(sorted(Object.keys(container))).toEqual(sorted(variableNames));
   const literals = Object.entries(container).filter(([, value]) => !isOpen(value));
   const own = {
@@ -73,13 +73,13 @@ test("the measured text has every variable, and its defaults are the node's own"
   }
 });
 
-test("what the measured text leaves to the host is what a host may choose", () => {
+test("the measured compose file leaves exactly the allowed variables to the host", () => {
   const open = Object.keys(container).filter((name) => isOpen(container[name] ?? ""));
   expect(open).toEqual(leftToHost);
   expect(namesIn(introduction)).toEqual(leftToHost);
 });
 
-test("the page on security says of every variable what a host does with it, or would do", () => {
+test("the security page describes the threat from a host for every variable", () => {
   const left = threatsTo("### What the host chooses");
   const fixed = threatsTo("### What the compose file fixes");
   expect(left).toEqual(leftToHost);

@@ -17,14 +17,14 @@ function problemsOf(environment: Readonly<Record<string, string>>): readonly str
   return read.ok ? [] : read.problems;
 }
 
-test("a node's addresses have its ids and its gateway's domain in their places", () => {
+test("placeholders in a node's addresses are filled with its ids and its gateway's domain", () => {
   const read = readConfig(byGateway);
   const { endpoint, peerEndpoint } = read.ok ? read.config : expect.unreachable();
   expect(addressWith(endpoint, ids)).toBe(`https://${ids.instanceId}-8080s.gw-1.example`);
   expect(addressWith(peerEndpoint, ids)).toBe(`${ids.appId}-${ids.instanceId}.gw-1.example:443`);
 });
 
-test("what nothing fills is named, and so is what would", () => {
+test("an unknown placeholder is reported together with the valid ones", () => {
   const known = "expected {instanceId} or {appId} or {gatewayDomain}";
   expect(problemsOf({ ENDPOINT: "https://{instanceid}.{gatewayDomain}" })).toEqual([
     `ENDPOINT: has {instanceid}, which nothing fills; ${known}`,
@@ -40,7 +40,7 @@ test("what nothing fills is named, and so is what would", () => {
   ]);
 });
 
-test("an address that is too long for the contract with its ids is refused while they are open", () => {
+test("an address that will be too long for the contract once its ids are filled in is refused", () => {
   const endpoint = (letters: number) => `https://{instanceId}.${"a".repeat(letters)}`;
   expect(problemsOf({ ENDPOINT: endpoint(256 - 49) })).toEqual([]);
   expect(problemsOf({ ENDPOINT: endpoint(256 - 48) })).toEqual([
@@ -48,7 +48,7 @@ test("an address that is too long for the contract with its ids is refused while
   ]);
 });
 
-test("a certificate that is made before the ids are known names a pattern that fits them", () => {
+test("a certificate created before the ids are known uses a matching wildcard host", () => {
   expect(hostPattern("https://{instanceId}-8080s.gw.example")).toBe("*.gw.example");
   expect(hostPattern("https://a.{appId}.b.{instanceId}.gw.example:1")).toBe("*.gw.example");
   expect(hostPattern("https://node.example")).toBe("node.example");

@@ -67,7 +67,7 @@ test.each([
   ]);
 });
 
-test("no endpoint of a node that starts is refused by the contract, and no origin is refused in vain", async () => {
+test("the node and the contract accept the same endpoints", async () => {
   const host = fc.string({ unit: fc.constantFrom(..."aZ0.-_~:[]%@é\\"), maxLength: 12 });
   const texts = fc.oneof(host, host, fc.stringMatching(/^[a-z0-9.-]{1,260}$/));
   await fc.assert(

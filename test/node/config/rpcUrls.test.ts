@@ -29,7 +29,7 @@ test.each([
   expect(problems.join()).not.toContain("hunter2");
 });
 
-test("every entry that is wrong is told", () => {
+test("every invalid entry is reported", () => {
   expect(problemsOf({ RPC_URLS: "a,https://b,ws://c" })).toEqual([
     "RPC_URLS: entry 1 does not begin with http:// or https://",
     "RPC_URLS: entry 3 is a WebSocket's URL; expected http:// or https://",
@@ -46,18 +46,18 @@ test.each([
   ["http://127.0.0.1:8545", "http://localhost:8545/"],
   ["http://127.0.0.1:8545", "http://[::1]:8545"],
   ["http://127.0.0.1:80", "http://[::ffff:127.0.0.1]"],
-])("one host is no quorum, however it is spelled: %s and %s", (one, other) => {
+])("the same host is refused twice, however it is spelled: %s and %s", (one, other) => {
   expect(problemsOf({ RPC_URLS: `https://z,${one},${other}` })).toEqual([
     "RPC_URLS: entry 3 leads to the same host as entry 2; expected a host for each",
   ]);
 });
 
-test("ports of this machine are endpoints of their own", () => {
+test("different loopback ports count as different endpoints", () => {
   const urls = ["http://127.0.0.1:1", "http://127.0.0.1:2", "http://localhost:3"];
   expect(configOf({ RPC_URLS: urls.join() }).rpcUrls).toEqual(urls);
 });
 
-test("plain http leaves this machine only where that is said", () => {
+test("plain http to another machine needs RPC_PLAINTEXT=allowed", () => {
   const RPC_URLS = "http://127.0.0.1:1,http://chain:8545";
   expect(problemsOf({ RPC_URLS })).toEqual([
     "RPC_URLS: entry 2 is plain http to another machine; expected https, or RPC_PLAINTEXT=allowed",
@@ -69,7 +69,7 @@ test.each([
   ["https://a/{key}", "", "1, got 0"],
   ["https://a/{key}/{key},https://b/{key}", "hunter2,hunter2", "3, got 2"],
   ["https://a", "hunter2", "0, got 1"],
-])("%s takes as many keys as it has places", (RPC_URLS, RPC_KEYS, counts) => {
+])("%s needs one key for each placeholder", (RPC_URLS, RPC_KEYS, counts) => {
   expect(problemsOf({ RPC_URLS, RPC_KEYS })).toEqual([
     `RPC_KEYS: expected one for each {key} in RPC_URLS, ${counts}`,
   ]);
@@ -88,7 +88,7 @@ const templates = fc
   .tuple(segments, fc.constantFrom("", "?a={key}", "?a=1&b={key}&c={key}"))
   .map(([path, query]) => `https://user@a.example:1/${path.join("/")}${query}`);
 
-test("whatever the keys are, a URL is as its text says but for them", () => {
+test("keys change nothing in a URL except their placeholders", () => {
   let taken = 0;
   fc.assert(
     fc.property(templates, keys, (template, given) => {

@@ -56,7 +56,7 @@ describe.each([
     expect(inputs).toEqual([{ kind: "received", from: b, message: vote(5) }]);
   });
 
-  test("is refused and counted with another's signature, or a broken one", async () => {
+  test("is refused and counted if its signature is invalid or from another member", async () => {
     const counted = [["peer_rejected_total", { reason: "vote-signature" }]];
     for (const signer of [c.member, null]) {
       expect(await hear(vote(5), signer)).toEqual({ ...dropped, counted });
@@ -67,7 +67,7 @@ describe.each([
     expect(await hear(vote(4), b.member)).toEqual(dropped);
   });
 
-  test("has the contract read again if its mandate or member is not known yet", async () => {
+  test("triggers a read of the contract if its mandate or member is not known yet", async () => {
     for (const early of [vote(6), vote(5, d)]) {
       expect(await hear(early, b.member)).toEqual({ ...dropped, refreshes: 1 });
     }
@@ -109,7 +109,7 @@ test("a leader starts a round for a follower's read only if the request does not
   expect(round).toHaveBeenCalledOnce();
 });
 
-test("a leader limits the bytes of the commands that other members have passed on", async () => {
+test("a leader limits the bytes of forwarded commands", async () => {
   const calls = createCalls({ commandMsMax: 1, readMsMax: 1, waitingMax: 4_096 }, () => 0);
   const propose = vi.fn();
   const events = peerEventsFor({ propose } as unknown as Runner, calls, {

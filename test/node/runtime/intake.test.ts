@@ -36,7 +36,7 @@ function open() {
   return { log, givenUp, intake, propose, taken };
 }
 
-test("a lone command goes at once", () => {
+test("a single command is proposed immediately", () => {
   const { propose, taken } = open();
   propose(1);
   expect(taken(leader)).toBe(1);
@@ -59,7 +59,7 @@ test("5.11 an overloaded leader takes 1 MB of commands a second, and all reads",
   expect(taken(at(501))).toBe(1);
 });
 
-test("commands wait while more are under way than wait", () => {
+test("commands are held back while more are in flight than waiting", () => {
   const { log, propose, taken } = open();
   log.underWay = 10;
   propose(9);
@@ -68,7 +68,7 @@ test("commands wait while more are under way than wait", () => {
   expect(taken(leader)).toBe(10);
 });
 
-test("commands that were given up take nobody's place", () => {
+test("abandoned commands take no room in a batch", () => {
   const { givenUp, intake, propose, taken } = open();
   propose(3 * batchMax);
   for (let ticket = 1; ticket <= 3 * batchMax; ticket += 1) if (ticket !== 700) givenUp.add(ticket);
@@ -88,7 +88,7 @@ test("one turn takes one batch, in the order of the calls", () => {
   );
 });
 
-test("with two full batches under way, all else waits", () => {
+test("further commands wait while two full batches are in flight", () => {
   const { log, propose, taken } = open();
   propose(10 * batchMax);
   log.underWay = 2 * batchMax;
@@ -97,14 +97,14 @@ test("with two full batches under way, all else waits", () => {
   expect(taken(leader)).toBe(batchMax);
 });
 
-test("who does not lead has them declined by the core, not held", () => {
+test("a follower passes commands to the core to be declined, instead of holding them", () => {
   const { log, propose, taken } = open();
   log.underWay = 10 * batchMax;
   propose(1);
   expect(taken(follower)).toBe(1);
 });
 
-test("calls wait while one leader goes on from term to term", () => {
+test("calls wait while the same leader moves to a new term", () => {
   const { intake, propose, taken } = open();
   propose(3);
   intake.read(4);
@@ -112,7 +112,7 @@ test("calls wait while one leader goes on from term to term", () => {
   expect(taken(leader)).toBe(3);
 });
 
-test("reads become one input, and inputs are taken as they came", () => {
+test("reads are merged into one input, and inputs keep their order", () => {
   const { intake } = open();
   intake.read(1);
   intake.read(2);
@@ -126,13 +126,13 @@ test("reads become one input, and inputs are taken as they came", () => {
   expect(intake.takeInputs()).toEqual([]);
 });
 
-test("of large commands a batch has few, whatever their number", () => {
+test("large commands are proposed in small batches", () => {
   const { intake, taken } = open();
   for (let ticket = 1; ticket <= 3; ticket += 1) intake.propose(ticket, new Uint8Array(400_000));
   expect([taken(leader), taken(leader), taken(leader)]).toEqual([1, 1, 1]);
 });
 
-test("nothing is carried out before the state is there", () => {
+test("no command is executed before the state is ready", () => {
   const { log, propose, taken } = open();
   log.isReady = false;
   propose(2);
@@ -154,7 +154,7 @@ test("commands wait while the uncommitted log is large, even if its callers have
   expect(taken({ ...stalled, commitIndex: 1 })).toBe(1);
 });
 
-test("commands that were given up are dropped while the state is not there yet", () => {
+test("abandoned commands are dropped even while the state is not ready", () => {
   const { log, givenUp, propose, taken } = open();
   log.isReady = false;
   propose(1);

@@ -41,7 +41,7 @@ function open() {
 
 beforeEach(() => void vi.useFakeTimers());
 
-test("the next entry announces the commit of the last, and the very last is announced alone", () => {
+test("the next append carries the previous commit, and only the last commit is sent alone", () => {
   const { sent, send } = open();
   send(entry(1), commit(1), entry(2), commit(2));
   expect(sent).toEqual([entry(1), entry(2)]);
@@ -67,7 +67,7 @@ test("a round of confirmation never waits", () => {
   expect(sent).toEqual([entry(1), commit(1, 1)]);
 });
 
-test("what waits leaves before another message, another boot's, or the end", () => {
+test("a held message is sent before another message, a message to another boot, or a flush", () => {
   const [first, second, third] = [open(), open(), open()];
   for (const { send } of [first, second, third]) send(entry(1), commit(1));
   first.send(reportOf(1));
@@ -79,7 +79,7 @@ test("what waits leaves before another message, another boot's, or the end", () 
   expect(third.sent).toEqual([entry(1), commit(1)]);
 });
 
-test("an ack is repeated for a heartbeat or a new round, and not just after itself", () => {
+test("a duplicate ack is dropped, except for a heartbeat or a new round", () => {
   const { sent, send } = open();
   const ack = ackOf(1, positionAt(1));
   const confirming = { ...ack, round: 1 };

@@ -63,12 +63,12 @@ const checkpointAt = (index: number, stateHash: Hash): Checkpoint => ({
 });
 const turn = () => new Promise((resolve) => setImmediate(resolve));
 
-test("a mark is answered by the hash of the state as of it", () => {
+test("a mark produces the hash of the state at its index", () => {
   const { hashed } = open();
   expect(hashed).toEqual({ kind: "state-hashed", index: 2, stateHash: expect.any(String) });
 });
 
-test("a checkpoint that this replica's state bears out is signed", async () => {
+test("a checkpoint that matches this replica's state is signed", async () => {
   const { perform, hashed, inputs, signed } = open();
   const checkpoint = checkpointAt(2, hashed.stateHash);
   perform({ kind: "sign-checkpoint", checkpoint });
@@ -85,7 +85,7 @@ test("a checkpoint whose mark was not applied here is not signed", async () => {
   expect(lines).toMatchObject([{ level: "debug", fields: { index: 1 } }]);
 });
 
-test("a checkpoint of another state is not signed, whoever asks, and ends the process", async () => {
+test("a checkpoint of a different state is never signed, and halts the process", async () => {
   const { perform, inputs, signed, halts } = open();
   perform({ kind: "sign-checkpoint", checkpoint: checkpointAt(2, noHash) });
   await turn();
@@ -93,7 +93,7 @@ test("a checkpoint of another state is not signed, whoever asks, and ends the pr
   expect(halts).toMatchObject([{ exitCode: exitInvariant }]);
 });
 
-test("a signature that cannot be had is told, and does no harm", async () => {
+test("a signing failure is logged, and has no other effect", async () => {
   const { perform, hashed, inputs, halts, lines } = open(() => Promise.reject(new Error("no key")));
   perform({ kind: "sign-checkpoint", checkpoint: checkpointAt(2, hashed.stateHash) });
   await turn();
@@ -140,7 +140,7 @@ test("a state that has diverged is neither captured nor read, and nothing is sig
   await reading;
 });
 
-test("a signature that comes after the end is not passed on", async () => {
+test("a signature that arrives after a halt is dropped", async () => {
   let finish = (_: string): void => expect.fail();
   const pending = new Promise<string>((resolve) => {
     finish = resolve;

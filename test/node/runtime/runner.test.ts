@@ -42,7 +42,7 @@ test("a leader counts its finished write without waiting for another input", asy
   expect(runner.replica().commitIndex).toBe(2);
 });
 
-test("a follower acknowledges a finished write at once, and notes it with the next input", async () => {
+test("a follower acknowledges a finished write at once, and records it with the next input", async () => {
   const cluster = serving([a, b, c]);
   const [append = expect.unreachable()] = messagesOf(cluster.take(a, propose(1)), "append", b);
   const { runner, send } = await runUntilWritten(cluster.replica(b), hear(a, append));

@@ -23,12 +23,12 @@ const view: ContractView = {
 const replica = { view, membership: noMembership, refused: new Set<typeof newer>() };
 const naming = (id: typeof alice) => ({ ...noMembership, valid: new Map([[id, newer]]) });
 
-test("streams are for the boot that the log names, or else the contract", () => {
+test("streams go to the boot named in the log, or else to the one in the contract", () => {
   expect(bootForStreams(replica, alice)).toBe(registered);
   expect(bootForStreams({ ...replica, membership: naming(alice) }, alice)).toBe(newer);
 });
 
-test("nodes that wait, or are removed, revoked or refused get none", () => {
+test("pending, removed, revoked and refused nodes get no streams", () => {
   expect([
     bootForStreams(replica, bob),
     bootForStreams({ ...replica, membership: naming(bob) }, bob),

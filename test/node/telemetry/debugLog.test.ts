@@ -4,7 +4,7 @@ import { loggingCalls, loggingCounts } from "../../../node/src/telemetry/debugLo
 import { createLogger } from "../../../node/src/telemetry/logger.ts";
 import { fixture } from "../http/fixture.ts";
 
-test("debug lines tell each call and command, and none has a key, a value or a token", async () => {
+test("debug lines cover each call and command, and contain no key, value or token", async () => {
   const lines: string[] = [];
   const log = createLogger({ level: "debug", destination: { write: (line) => lines.push(line) } });
   const parts = fixture();

@@ -4,7 +4,7 @@ import { newNodeState } from "../../../node/src/runtime/nodeState.ts";
 import { watchNode } from "../../../node/src/telemetry/gauges.ts";
 import { createMetrics } from "../../../node/src/telemetry/metrics.ts";
 
-test("a node that waits for the guest agent says that it neither leads nor is healthy", () => {
+test("a node that waits for the guest agent reports that it is not the leader and is unhealthy", () => {
   const nodeState = newNodeState({
     bootKey: bootKey("22".repeat(32)),
     endpoint: "http://127.0.0.1:8081",

@@ -13,7 +13,7 @@ function logging() {
   return { folder, file: join(folder, "node.log"), lines, log };
 }
 
-test("the file has the lines of the output, as redacted, for the node's user alone", () => {
+test("the log file has the redacted output lines, and only the node's user can read it", () => {
   const { file, lines, log } = logging();
   log.info({ secret: "hunter2" }, "reached https://user:hunter2@rpc.example");
   log.debug({}, "below the level");
@@ -34,7 +34,7 @@ test("two files of bounded size keep the newest lines, also over restarts", () =
   });
 });
 
-test("a directory that cannot be written gets one warning, and lines once it can", () => {
+test("an unwritable log directory causes one warning, and logging resumes once it is writable", () => {
   const { folder, file, lines, log } = logging();
   writeFileSync(folder, "a file in its place");
   log.info({}, "first");

@@ -12,7 +12,7 @@ function logger(level: LoggerOptions["level"] = "info") {
   return { log, lines, parsed };
 }
 
-test("a line is one JSON object with its level, time, sentence and fields", () => {
+test("a line is one JSON object with its level, time, message and fields", () => {
   const { log, parsed } = logger();
   log.warn({ term: 3 }, "the leader is silent");
   expect(parsed()).toEqual([
@@ -31,7 +31,7 @@ test("an error comes with its type, message and stack", () => {
   });
 });
 
-test("numbers of the chain are logged like any other", () => {
+test("bigints are logged as numbers", () => {
   const { log, lines } = logger();
   log.info({ block: 7n }, "read");
   expect(lines[0]).toContain('"block":7');
@@ -44,7 +44,7 @@ test("secrets, quotes and signatures are redacted at the top and one level down"
   expect(lines[0]).toContain("[redacted]");
 });
 
-test("credentials in a URL are redacted wherever they stand", () => {
+test("credentials in a URL are redacted in any field", () => {
   const { log, lines } = logger();
   const url = "https://user:hunter2@rpc.example/v1";
   log.error({ url, err: new Error(`cannot reach ${url}`) }, `gave up on ${url}`);
@@ -52,7 +52,7 @@ test("credentials in a URL are redacted wherever they stand", () => {
   expect(lines[0]).toContain("https://[redacted]@rpc.example/v1");
 });
 
-test("nothing that was logged can draw on the terminal of who reads the log", () => {
+test("terminal control characters are escaped in log lines", () => {
   const { log, lines, parsed } = logger();
   const text = "\u001b[2J\u009b2J\u202e\u2028";
   log.warn({ reason: text }, "peer rejected");
@@ -70,7 +70,7 @@ test("a line written right before the process ends is not lost", () => {
   expect(JSON.parse(ended.stdout.toString())).toMatchObject({ exitCode: 3, msg: "ending" });
 });
 
-test("where the log goes is full: lines are lost, the process goes on", () => {
+test("a full log destination drops lines without ending the process", () => {
   const module = new URL("../../../node/src/telemetry/logger.ts", import.meta.url).href;
   const program = `import { createLogger } from ${JSON.stringify(module)};
     const log = createLogger({ level: "info" });

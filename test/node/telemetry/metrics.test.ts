@@ -24,7 +24,7 @@ test("a gauge is read at each scrape and left out while it has no value", () => 
   expect(linesOf(metrics, "dstack_cluster_term")).toEqual(["dstack_cluster_term 4"]);
 });
 
-test("the process tells its memory, its CPU time, its files and how busy it is", () => {
+test("process metrics report memory, CPU time, open files and load", () => {
   const metrics = createMetrics();
   const readingOf = (name: string) => Number(linesOf(metrics, `${name} `)[0]?.split(" ")[1]);
   expect(readingOf("process_resident_memory_bytes")).toBeGreaterThan(1e7);
@@ -36,7 +36,7 @@ test("the process tells its memory, its CPU time, its files and how busy it is",
   expect(busy).toBeLessThanOrEqual(1);
 });
 
-test("two nodes in one process count apart", () => {
+test("two nodes in one process have separate counters", () => {
   const [one, other] = [createMetrics(), createMetrics()];
   one.count("journal_damaged_total");
   const name = "dstack_cluster_journal_damaged_total";
@@ -44,7 +44,7 @@ test("two nodes in one process count apart", () => {
   expect(linesOf(other, name)).toEqual([`${name} 0`]);
 });
 
-test("each set of labels is counted apart, whatever is in them", () => {
+test("each set of labels has its own series, whatever characters it contains", () => {
   const metrics = createMetrics();
   metrics.count("http_requests_total", { path: "/a", status: "200" });
   metrics.count("http_requests_total", { status: "200", path: "/a" }, 4);
@@ -55,7 +55,7 @@ test("each set of labels is counted apart, whatever is in them", () => {
   ]);
 });
 
-test("a histogram tells how many took at most so long", () => {
+test("histogram buckets are cumulative", () => {
   const metrics = createMetrics();
   const name = "etcd_network_peer_round_trip_time_seconds";
   for (const seconds of [0.0001, 0.00015, 9]) metrics.observe(name, seconds, { To: "7" });
@@ -72,7 +72,7 @@ test("a histogram tells how many took at most so long", () => {
   ]);
 });
 
-test("names and labels are ones that Prometheus takes, and only etcd's go without ours", () => {
+test("metric names and labels are valid for Prometheus, and only etcd's names lack our prefix", () => {
   const names = [counters, gauges, histograms].flatMap((table) => Object.keys(table));
   expect(names.filter((name) => !/^[a-z][a-z_]*$/.test(name))).toEqual([]);
   const falling = Object.entries(counters).filter(([name]) => !name.endsWith("_total"));

@@ -5,7 +5,7 @@ afterEach(() => vi.useRealTimers());
 
 const mebibyte = 2 ** 20;
 
-test("the young generation is collected when buffers pile up, and not for those that stay", () => {
+test("the young generation is collected when buffers pile up, but not for long-lived buffers", () => {
   vi.useFakeTimers();
   let bytes = 100 * mebibyte;
   const collectYoung = vi.fn();

@@ -26,7 +26,7 @@ async function verdictOn(server: Server, ca: string, host: string): Promise<stri
   });
 }
 
-test("a client that trusts the certificate takes it for the host it was made for, and no other", async () => {
+test("a trusted certificate is valid only for the host that it was created for", async () => {
   const named = await serve("node.example");
   expect(await verdictOn(named.server, named.certificate, "node.example")).toBe("trusted");
   expect(await verdictOn(named.server, named.certificate, "other.example")).toBe(
@@ -59,7 +59,7 @@ test.each([
   expect(new X509Certificate(certificate).subjectAltName).toBe(expected);
 });
 
-test("no two certificates have one number, which browsers refuse of one issuer", async () => {
+test("certificates have unique serial numbers, as browsers require", async () => {
   const certificates = [await createTlsIdentity("a"), await createTlsIdentity("a")];
   const numbers = certificates.map(({ certificate }) => {
     const { serialNumber } = new X509Certificate(certificate);

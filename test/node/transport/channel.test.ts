@@ -39,7 +39,7 @@ test("a frame of nearly two megabytes arrives whole", async () => {
   expect(received?.message.kind === "append" && received.message.entries[0]?.hash).toBe(entry.hash);
 });
 
-test("a message too large for a frame is dropped, and the channel lives on", async () => {
+test("a message too large for a frame is dropped, and the channel stays open", async () => {
   const [a, b] = [
     await startPeer(alice, { limits: { frameBytesMax: 3_000 } }),
     await startPeer(bob),
@@ -53,7 +53,7 @@ test("a message too large for a frame is dropped, and the channel lives on", asy
   await eventually(() => b.messages.length === 1);
 });
 
-test("a peer that reads nothing is sent what the buffer holds, then given up", async () => {
+test("a peer that stops reading is disconnected after its buffer fills", async () => {
   const a = await startPeer(alice, { limits: { bufferBytesMax: 100_000, silenceMs: 200 } });
   const deaf = await startPuppet(bob, (socket) => socket.pause());
   a.peers.setRoster([deaf.address]);
@@ -86,7 +86,7 @@ test("a peer that reads nothing is sent what the buffer holds, then given up", a
   await eventually(() => a.disconnected.length === 1);
 });
 
-test("it is told when a peer answers no more, and when it does again", async () => {
+test("an event is emitted when a peer stops responding, and when it responds again", async () => {
   const a = await startPeer(alice, { limits: { silenceMs: 2_000 } });
   const { promise, resolve } = Promise.withResolvers<TLSSocket>();
   const silent = await startPuppet(bob, resolve);
@@ -99,7 +99,7 @@ test("it is told when a peer answers no more, and when it does again", async () 
   expect(a.answering).toEqual([false, true]);
 });
 
-test("an idle channel outlives the limits of a silent one and of a stranger", async () => {
+test("an idle channel stays open beyond the silence and hello timeouts", async () => {
   holdTimeouts();
   // Silence is counted in sweeps, which a slow machine delays together with the pings.
   const limits = { silenceMs: 50, helloMs: patienceMs };

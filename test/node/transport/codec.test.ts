@@ -18,7 +18,7 @@ const header = (fields: object, attachments: readonly Uint8Array[] = []) =>
   decode(writeFrame(JSON.stringify(fields), attachments));
 
 for (const [kind, ofKind] of Object.entries(messagesByKind)) {
-  test(`a ${kind} message survives the journey through bytes`, () => {
+  test(`a ${kind} message survives a round trip`, () => {
     const journey = fc.property(ofKind, (message) => {
       expect(throughBytes({ kind: "message", message })).toEqual({ kind: "message", message });
     });
@@ -26,7 +26,7 @@ for (const [kind, ofKind] of Object.entries(messagesByKind)) {
   });
 }
 
-test("requests and responses survive the journey through bytes", () => {
+test("requests and responses survive a round trip", () => {
   fc.assert(
     fc.property(fc.nat(), requests, responses, (id, request, response) => {
       const asked = { kind: "request", id, request } as const;
@@ -37,13 +37,13 @@ test("requests and responses survive the journey through bytes", () => {
   );
 });
 
-test("a hello survives the journey through bytes", async () => {
+test("a hello survives a round trip", async () => {
   const proof = proofOf(alice, await createBootIdentity());
   const hello = { kind: "hello", ...cluster, proof } as const;
   expect(throughBytes(hello)).toEqual(hello);
 });
 
-test("any bytes at all give a frame or a rejection", () => {
+test("arbitrary bytes decode to a frame or a rejection", () => {
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 400 }), (body) => {
       expect(decodeFrame(body, digest).kind).toBe("rejection");
@@ -89,7 +89,7 @@ const appendHeader = {
   active: true,
 } as const;
 
-test("entries are chained anew from the position they follow", () => {
+test("entries are chained again from the preceding position", () => {
   const first = makeEntry(draft(1), command, noHash, digest);
   const second = makeEntry(draft(2), command, first.hash, digest);
   // The sender's hashes are not sent, so a false one cannot arrive.
@@ -102,7 +102,7 @@ test("entries are chained anew from the position they follow", () => {
   });
 });
 
-test("entries that leave an index out are garbage", () => {
+test("entries that skip an index are rejected", () => {
   const first = makeEntry(draft(1), command, noHash, digest);
   const third = makeEntry(draft(3), command, first.hash, digest);
   expect(header(appendHeader, [first.bytes, third.bytes])).toMatchObject({
@@ -111,11 +111,11 @@ test("entries that leave an index out are garbage", () => {
   });
 });
 
-test("an entry that is none is garbage", () => {
+test("a malformed entry is rejected", () => {
   expect(header(appendHeader, [Uint8Array.of(9)])).toMatchObject({ reason: "garbage" });
 });
 
-test("fields are of the exact type, range and length, and there are no others", () => {
+test("header fields must have the exact type, range and length, and unknown fields are rejected", () => {
   const ack = {
     kind: "ack",
     term: 1,
@@ -182,7 +182,7 @@ test("a snapshot chunk ends within its total", () => {
   });
 });
 
-test("a snapshot chunk's tree is over its entries, and has a root for each one bit", () => {
+test("a snapshot chunk's tree must cover its entries, with a root for each set bit of its size", () => {
   const ten = { ...chunk, at: { ...origin, index: 10 } };
   const withTree = (size: number, roots: readonly string[]) =>
     header({ ...ten, tree: { size, roots } }, attached(noMembership));
@@ -201,7 +201,7 @@ test("a snapshot chunk's tree is over its entries, and has a root for each one b
   });
 });
 
-test("a voucher's checkpoint and signature are of the exact form", () => {
+test("a checkpoint signature message must have the exact format", () => {
   const checkpoint = { beginning: noHash, index: 7, logRoot: noHash, stateHash: noHash };
   const signature = `0x${"1b".repeat(65)}`;
   const vouch = { kind: "checkpoint-signature", checkpoint, signature, wanting: true };
@@ -230,7 +230,7 @@ test("a voucher's checkpoint and signature are of the exact form", () => {
   }
 });
 
-test("seats that name a member twice are garbage", () => {
+test("a membership that names a member twice is rejected", () => {
   const twice = [
     [alice, noHash],
     [alice, noHash],
@@ -240,7 +240,7 @@ test("seats that name a member twice are garbage", () => {
   });
 });
 
-test("seats that would take long to read are not read", () => {
+test("a membership with too many JSON values is rejected without parsing", () => {
   const named = (count: number) =>
     Array.from({ length: count }, (_, at) => at.toString(16).padStart(64, "0"));
   const withNamed = (count: number) =>
@@ -249,7 +249,7 @@ test("seats that would take long to read are not read", () => {
   expect(withNamed(132_000)).toMatchObject({ detail: "snapshot-chunk: malformed seats" });
 });
 
-test("a stranger's proof that would take long to read is not read", async () => {
+test("an unverified peer's proof with too many JSON values is rejected without parsing", async () => {
   const identity = await createBootIdentity();
   const withLog = (eventLog: string) => {
     const proof = { ...proofOf(alice, identity), eventLog };
@@ -259,14 +259,14 @@ test("a stranger's proof that would take long to read is not read", async () => 
   expect(withLog("{},".repeat(40_000))).toMatchObject({ detail: "hello: malformed proof" });
 });
 
-test("a hello of another protocol version is told apart from garbage", () => {
+test("a hello of another protocol version is distinguished from garbage", () => {
   expect(header({ kind: "hello", version: 1, whatever: [] })).toMatchObject({
     reason: "protocol-version",
     detail: `version 1, expected ${protocolVersion}`,
   });
 });
 
-test("a rejection's detail is a line, whatever the peer wrote", () => {
+test("a rejection's detail is short, whatever the peer sent", () => {
   const decoded = header({ kind: "ping", ["x".repeat(10_000)]: 1 });
   expect(decoded.kind === "rejection" && decoded.detail.length).toBeLessThanOrEqual(200);
 });

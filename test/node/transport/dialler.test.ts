@@ -36,7 +36,7 @@ async function startStandstill(): Promise<number> {
 }
 
 test.runIf(process.platform === "linux")(
-  "an address that takes no connection is given up soon, and dialled again",
+  "a dial that gets no connection times out and is retried",
   async () => {
     const port = await startStandstill();
     const a = await startPeer(alice, { limits: { connectMs: 50, helloMs: 600_000 } });
@@ -46,7 +46,7 @@ test.runIf(process.platform === "linux")(
   },
 );
 
-test("an address that takes connections and says nothing is given up as well", async () => {
+test("a dial that gets no TLS handshake times out", async () => {
   const taken: Socket[] = [];
   const server = createServer((socket) => void taken.push(socket));
   onTestFinished(() => {

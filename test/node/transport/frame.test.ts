@@ -74,7 +74,7 @@ test("nothing is read past a frame that was rejected", () => {
   expect(seen).toBe(1);
 });
 
-test("of a frame that comes in pieces each byte is copied once", () => {
+test("each byte of a fragmented frame is copied once", () => {
   const frame = writeFrame("{}", [Buffer.alloc(1024 * 1024, 7)]);
   let bytes = 0;
   const reader = createFrameReader(8 * 1024 * 1024, (body) => {
@@ -89,7 +89,7 @@ test("of a frame that comes in pieces each byte is copied once", () => {
   expect(copied).toBe(bytes);
 });
 
-test("a header that does not fit is the caller's mistake", () => {
+test("writing an oversized header throws", () => {
   expect(() => writeFrame("x".repeat(65_536), [])).toThrow("65536 bytes, at most 65535");
 });
 
@@ -100,7 +100,7 @@ test("a malformed body is garbage", () => {
   }
 });
 
-test("an attachment that claims more than the frame has is not given out", () => {
+test("an attachment that claims more bytes than the frame has is not returned", () => {
   const parts = readParts(Uint8Array.from([0, 2, 0x7b, 0x7d, 0, 0, 0, 9, 1]));
   if ("kind" in parts) throw new Error(parts.detail);
   expect(parts.attachments.next()).toBeNull();

@@ -14,7 +14,7 @@ const confidence = encodeFrame({
   message: { kind: "confidence", mandate: mandate(1) },
 });
 
-test("a member's boot is let in and heard", async () => {
+test("a member's boot is accepted, and its messages are delivered", async () => {
   const { a, key } = await aliceKnowingBob();
   const { socket, heard } = knockAs(a, key);
   socket.write(helloOf(proofOf(bob, key)));
@@ -46,7 +46,7 @@ test("a hello for another chain or another contract is refused", async () => {
   expect(a.rejected("cluster")).toBe(2);
 });
 
-test("who is not on the roster is refused", async () => {
+test("a node that is not on the roster is refused", async () => {
   const { a, key } = await aliceKnowingBob();
   const { socket, closed, heard } = knockAs(a, key);
   socket.write(helloOf(proofOf(carol, key)));
@@ -57,7 +57,7 @@ test("who is not on the roster is refused", async () => {
   expect(heard()).toHaveLength(0);
 });
 
-test("a clone of oneself is no peer", async () => {
+test("a clone of this member is refused as a peer", async () => {
   const { a, key } = await aliceKnowingBob();
   a.peers.setRoster([a.address, nowhere(bob)]);
   const { socket, closed } = knockAs(a, key);
@@ -67,7 +67,7 @@ test("a clone of oneself is no peer", async () => {
   expect(a.rejected("not-a-member")).toBe(1);
 });
 
-test("a proof that does not verify is refused, and tried anew the next time", async () => {
+test("an invalid proof is refused, and verified again on the next connection", async () => {
   const { a, key } = await aliceKnowingBob();
   a.verify.mockRejectedValueOnce(new Error("the measurement is not allowed"));
   const first = knockAs(a, key);
@@ -93,7 +93,7 @@ test("the log names the check of a refused proof, what was expected and what was
   expect(rejected?.fields).toMatchObject({ address: "127.0.0.1", reason: "proof", fault });
 });
 
-test("a verification without end does not hold the connection", async () => {
+test("a verification that hangs times out and closes the connection", async () => {
   const verify = () => new Promise<never>(() => {});
   const { a, key } = await aliceKnowingBob({ verify, limits: { verifyMs: 50 } });
   const { socket, closed } = knockAs(a, key);
@@ -103,7 +103,7 @@ test("a verification without end does not hold the connection", async () => {
   expect(a.rejected("proof")).toBe(1);
 });
 
-test("who leaves the roster while being verified is refused", async () => {
+test("a member that leaves the roster during its verification is refused", async () => {
   const { a, key } = await aliceKnowingBob();
   a.verify.mockImplementation(async () => {
     a.peers.setRoster([]);
@@ -118,7 +118,7 @@ test("who leaves the roster while being verified is refused", async () => {
   expect(heard()).toHaveLength(0);
 });
 
-test("who leaves the roster while this boot makes its own proof is not let in", async () => {
+test("a member that leaves the roster while this boot creates its own proof is refused", async () => {
   const { promise, resolve } = Promise.withResolvers<void>();
   const own = await createBootIdentity();
   let asked = 0;
@@ -140,7 +140,7 @@ test("who leaves the roster while this boot makes its own proof is not let in", 
   expect(heard()).toHaveLength(0);
 });
 
-test("garbage, and a frame that is no hello, are refused in place of a hello", async () => {
+test("a first frame that is garbage or not a hello is refused", async () => {
   const { a, key } = await aliceKnowingBob();
   const wrong = [Buffer.of(0, 0, 0, 3, 9, 9, 9), confidence];
   for (const bytes of wrong) {
@@ -192,7 +192,7 @@ test("a command too large for the log's own frames is refused", async () => {
   expect(a.rejected("oversized")).toBe(1);
 });
 
-test("garbage from a verified member is refused, and what follows it is not heard", async () => {
+test("garbage from a verified member is refused, and later frames are not delivered", async () => {
   const { a, key } = await aliceKnowingBob();
   const { socket, closed, heard } = knockAs(a, key);
   socket.write(helloOf(proofOf(bob, key)));
@@ -203,7 +203,7 @@ test("garbage from a verified member is refused, and what follows it is not hear
   expect(a.messages).toHaveLength(1);
 });
 
-test("messages before the hello was answered are not heard", async () => {
+test("messages sent before the hello's response are not delivered", async () => {
   const { promise, resolve } = Promise.withResolvers<Appraisal>();
   const { a, key } = await aliceKnowingBob({ verify: () => promise });
   const { socket, closed } = knockAs(a, key);
@@ -214,7 +214,7 @@ test("messages before the hello was answered are not heard", async () => {
   expect(a.messages).toEqual([]);
 });
 
-test("a connection that never begins TLS, and one that never says hello, are ended", async () => {
+test("connections that never start TLS or never send a hello are closed", async () => {
   const { a, key } = await aliceKnowingBob({ limits: { helloMs: 50 } });
   const silent = knockPlainly(a);
   const mute = knockAs(a, key);
@@ -235,7 +235,7 @@ test("half a frame and then silence ends the channel of a verified member", asyn
   expect(a.messages).toEqual([]);
 });
 
-test("a flood of strangers keeps no member out", async () => {
+test("a flood of unverified connections does not block members", async () => {
   const a = await startPeer(alice, { limits: { strangersMax: 8 } });
   const flood = Array.from({ length: 200 }, (_, at) => {
     const stranger = knockPlainly(a);

@@ -21,17 +21,17 @@ test("the certificate carries the boot key and is signed with it", async () => {
   expect(subjectKey.subarray(-32).toString("hex")).toBe(bootKey);
 });
 
-test("every boot draws another key", async () => {
+test("every boot generates a different key", async () => {
   const [one, other] = [await createBootIdentity(), await createBootIdentity()];
   expect(one.bootKey).not.toBe(other.bootKey);
 });
 
-test("a key that is not Ed25519, or none, is nobody's", () => {
+test("a missing or non-Ed25519 certificate gives no boot key", () => {
   expect(keyOfCertificate(undefined)).toBeNull();
   expect(keyOfCertificate(new X509Certificate(ecdsaIdentity().certificate))).toBeNull();
 });
 
-test("the TLS key is the hash that clients pin, of a P-256 key drawn anew", async () => {
+test("the TLS key is the pinned hash of a freshly generated P-256 key", async () => {
   const { tlsKey, certificate, privateKey } = await createTlsIdentity("node.example");
   const parsed = new X509Certificate(certificate);
   const subjectKey = parsed.publicKey.export({ type: "spki", format: "der" });

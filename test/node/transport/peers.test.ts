@@ -71,7 +71,7 @@ test("a member that comes back is dialled at once, not when the back-off ends", 
   await eventually(() => a.connected.length === 2);
 });
 
-test("a member that is away is dialled until it is there", async () => {
+test("an unreachable member is dialled until it connects", async () => {
   const a = await startPeer(alice, { limits: { redialMsMax: 20 } });
   const port = await freePort();
   a.peers.setRoster([{ member: bob, peerEndpoint: `127.0.0.1:${port}` }]);
@@ -82,7 +82,7 @@ test("a member that is away is dialled until it is there", async () => {
   await eventually(() => a.connected.length === 1);
 });
 
-test("two boots of one member are told apart in both directions", async () => {
+test("two boots of one member are distinguished in both directions", async () => {
   const [a, b] = [await startPeer(alice), await startPeer(bob)];
   const clone = await startPeer(bob);
   await introduce(a, b);
@@ -140,7 +140,7 @@ test("a boot that dials again replaces its former channel", async () => {
   await eventually(() => a.messages.length === 1);
 });
 
-test("who leaves the roster loses its channels and is not heard again", async () => {
+test("a member that leaves the roster loses its channels and cannot reconnect", async () => {
   const [a, b] = [await startPeer(alice), await startPeer(bob)];
   await introduce(a, b);
   a.peers.setRoster([]);
@@ -155,7 +155,7 @@ test("who leaves the roster loses its channels and is not heard again", async ()
   expect(a.connected).toHaveLength(1);
 });
 
-test("a boot that is dropped loses its channels both ways, and is judged again when it returns", async () => {
+test("a dropped boot loses its channels in both directions, and is verified again when it returns", async () => {
   const [a, b] = [await startPeer(alice), await startPeer(bob)];
   await introduce(a, b);
   a.verify.mockRejectedValue(new Error("the compose hash is not allowed"));
@@ -170,7 +170,7 @@ test("a boot that is dropped loses its channels both ways, and is judged again w
   await eventually(() => a.connected.length === 2);
 });
 
-test("dropping one boot leaves the others their channels", async () => {
+test("dropping one boot keeps the other channels open", async () => {
   const [a, b] = [await startPeer(alice), await startPeer(bob)];
   await introduce(a, b);
   a.peers.drop([a.boot.bootKey]);
@@ -179,7 +179,7 @@ test("dropping one boot leaves the others their channels", async () => {
   expect(a.disconnected).toEqual([]);
 });
 
-test("who left the roster is dialled no more", async () => {
+test("a member that left the roster is no longer dialled", async () => {
   const a = await startPeer(alice, { limits: { redialMsMin: 5, redialMsMax: 5 } });
   let dialled = 0;
   const left = await startPuppet(bob, () => {
@@ -193,7 +193,7 @@ test("who left the roster is dialled no more", async () => {
   expect(dialled).toBe(1);
 });
 
-test("naming the same roster again changes nothing", async () => {
+test("setting the same roster again changes nothing", async () => {
   const [a, b] = [await startPeer(alice), await startPeer(bob)];
   await introduce(a, b);
   a.peers.setRoster([b.address, a.address]);
@@ -241,7 +241,7 @@ test("a server that shows another boot's proof is refused", async () => {
   expect(a.connected).toEqual([]);
 });
 
-test("an address that is none is reported and harms nobody", async () => {
+test("an invalid address is logged, and does not affect other peers", async () => {
   const a = await startPeer(alice);
   const b = await startPeer(bob);
   b.peers.setRoster([a.address]);
@@ -252,7 +252,7 @@ test("an address that is none is reported and harms nobody", async () => {
   expect(a.lines.filter(({ sentence }) => sentence.startsWith("dialling"))).toHaveLength(7);
 });
 
-test("a member whose proof cannot be had keeps trying", async () => {
+test("a member that cannot create its proof keeps retrying", async () => {
   const a = await startPeer(alice);
   const identity = await createBootIdentity();
   let refusals = 3;
@@ -267,7 +267,7 @@ test("a member whose proof cannot be had keeps trying", async () => {
   await eventually(() => b.connected.length === 1);
 });
 
-test("a member whose proof has grown old to another comes back with a new one", async () => {
+test("a member whose proof is refused as stale reconnects with a new one", async () => {
   const a = await startPeer(alice);
   a.verify.mockImplementation(async ({ blockNumber }) => {
     if (blockNumber === "7") throw new ClusterError({ code: "quote.stale" }, "it is too old");
@@ -285,7 +285,7 @@ test("a member whose proof has grown old to another comes back with a new one", 
   expect(a.rejected("proof")).toBe(1);
 });
 
-test("close ends everything, and waits for no deaf peer", async () => {
+test("close ends all channels without waiting for a peer that does not read", async () => {
   const a = await startPeer(alice);
   const deaf = await startPuppet(bob, (socket) => socket.pause());
   const b = await startPeer(carol);
@@ -307,7 +307,7 @@ test("close ends everything, and waits for no deaf peer", async () => {
   expect(a.disconnected).toEqual([]);
 });
 
-test("an address that is taken is said so", async () => {
+test("listening on an address in use fails with a clear error", async () => {
   const a = await startPeer(alice);
   await expect(startPeer(bob, { port: a.peers.port })).rejects.toThrow("cannot listen for peers");
 });

@@ -21,7 +21,7 @@ function arrange() {
   };
 }
 
-test("repetitions are logged ever more rarely, and say how many were left out", () => {
+test("repeated rejections are logged less and less often, with the number suppressed", () => {
   const { lines, rejections, counted, pass } = arrange();
   for (let second = 0; second < 60; second += 1) {
     rejections.reject("10.0.0.1", rejection("garbage", "as arranged"));
@@ -42,7 +42,7 @@ test("other reasons and other addresses are logged on their own", () => {
   expect(lines).toHaveLength(3);
 });
 
-test("what was wrong with a proof is logged for each thing that was", () => {
+test("a rejected proof is logged once for each kind of failed check", () => {
   const { lines, rejections } = arrange();
   for (const check of ["compose hash", "debug attribute", "compose hash"]) {
     const fault = { code: "quote.rejected", check };
@@ -54,7 +54,7 @@ test("what was wrong with a proof is logged for each thing that was", () => {
   ]);
 });
 
-test("addresses without number fill neither memory nor log", () => {
+test("rejections from many addresses fill neither memory nor the log", () => {
   const { lines, rejections, counted, pass } = arrange();
   for (let at = 0; at < 10_000; at += 1) {
     rejections.reject(`10.0.${at >> 8}.${at & 255}`, rejection("garbage", "as arranged"));
@@ -68,7 +68,7 @@ test("addresses without number fill neither memory nor log", () => {
   expect(lines).toHaveLength(257);
 });
 
-test("who calms down for long is logged anew at once and as at first", () => {
+test("the log's back-off resets after a long quiet period", () => {
   const { lines, rejections, pass } = arrange();
   const fail = () => rejections.failed("dialling a peer", "bob:1", "refused");
   for (let second = 0; second < 10; second += 1) {
@@ -83,7 +83,7 @@ test("who calms down for long is logged anew at once and as at first", () => {
   expect(lines).toHaveLength(before + 2);
 });
 
-test("another release's version is told for a minute after it was last heard", () => {
+test("another release's protocol version is reported for a minute after it was last seen", () => {
   const { rejections, pass } = arrange();
   expect(rejections.otherVersion()).toBeNull();
   rejections.reject("10.0.0.1", rejection("protocol-version", "version 5, expected 6"));

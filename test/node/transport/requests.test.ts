@@ -7,7 +7,7 @@ import { alice, bob, eventually, introduce, startPeer } from "./support.ts";
 
 const readIndex = { kind: "read-index" } as const;
 
-test("requests get their own responses, whatever the order of the answers", async () => {
+test("requests get their own responses, in whatever order these arrive", async () => {
   const [a, b] = [await startPeer(alice), await startPeer(bob)];
   await introduce(a, b);
   const held: (() => void)[] = [];
@@ -32,7 +32,7 @@ test("requests get their own responses, whatever the order of the answers", asyn
   ]);
 });
 
-test("a fault of the answering member comes back as it is", async () => {
+test("the responding member's fault is returned unchanged", async () => {
   const [a, b] = [await startPeer(alice), await startPeer(bob)];
   await introduce(a, b);
   const fault: CallFault = { code: "command.refused", reason: "Zahl zu groß" };
@@ -40,7 +40,7 @@ test("a fault of the answering member comes back as it is", async () => {
   expect(await a.peers.request(b.boot, readIndex, patienceMs)).toEqual({ kind: "failed", fault });
 });
 
-test("an answer that failed for any other reason is indefinite", async () => {
+test("any other failure of the handler gives an indefinite fault", async () => {
   const [a, b] = [await startPeer(alice), await startPeer(bob)];
   await introduce(a, b);
   b.answers.current = () => Promise.reject(new Error("out of luck"));
@@ -59,7 +59,7 @@ test("a request without a channel is unreachable, which is definite", async () =
   await expect(a.peers.request(former, readIndex, 1_000)).rejects.toMatchObject(unreachable);
 });
 
-test("a request that is not answered times out, and its late answer is ignored", async () => {
+test("a request without a response times out, and a late response is ignored", async () => {
   const [a, b] = [await startPeer(alice), await startPeer(bob)];
   await introduce(a, b);
   const { promise, resolve } = Promise.withResolvers<void>();
@@ -74,7 +74,7 @@ test("a request that is not answered times out, and its late answer is ignored",
   expect(a.disconnected).toEqual([]);
 });
 
-test("a request under way when the channel ends is lost, which is indefinite", async () => {
+test("a request in flight when the channel closes is lost, which is indefinite", async () => {
   const [a, b] = [await startPeer(alice), await startPeer(bob)];
   await introduce(a, b);
   b.answers.current = () => {
@@ -86,7 +86,7 @@ test("a request under way when the channel ends is lost, which is indefinite", a
   });
 });
 
-test("unanswered requests are bounded at who asks and at who answers", async () => {
+test("requests in flight are limited at both the sender and the receiver", async () => {
   const limits = { requestsMax: 2 };
   const [a, b] = [await startPeer(alice), await startPeer(bob, { limits })];
   await introduce(a, b);

@@ -58,7 +58,7 @@ test("bytes that are not TLS are refused", async () => {
   await eventually(() => a.rejected("garbage") === 1);
 });
 
-test("bytes changed on the way end the channel at once, for TLS cannot read them", async () => {
+test("bytes modified in transit close the channel at once", async () => {
   const a = await startPeer(alice, { limits: { silenceMs: 600_000 } });
   a.peers.setRoster([nowhere(bob)]);
   const key = await createBootIdentity();
@@ -75,7 +75,7 @@ test("bytes changed on the way end the channel at once, for TLS cannot read them
   expect(a.lines.map(({ fields }) => fields)).toContainEqual(expect.objectContaining({ detail }));
 });
 
-test("a member dialled by its host's name is asked for by that name, as a gateway needs", async () => {
+test("dialling a host name sends it as SNI, which a gateway needs", async () => {
   const names: (string | false | null)[] = [];
   const gateway = createServer(tlsOptions(await createBootIdentity()), (socket) => {
     names.push(socket.servername);

@@ -11,7 +11,7 @@ import { alice, bob, carol, digest, eventually, introduce, proofOf, startPeer } 
 const confidence: Message = { kind: "confidence", mandate: mandate(1) };
 const oftenPinged = { limits: { silenceMs: 500 } };
 
-test("what one member has sent is what the other has received, kind by kind", async () => {
+test("one member's sent totals equal the other's received totals, for each kind", async () => {
   const [a, b] = [await startPeer(alice), await startPeer(bob)];
   await introduce(a, b);
   b.answers.current = async () => ({ kind: "read-index", index: 1, term: term(1) });
@@ -26,7 +26,7 @@ test("what one member has sent is what the other has received, kind by kind", as
   expect(withAlice.sent[answer]).toEqual(withBob.received[answer]);
 });
 
-test("a round trip counts once, from the first question to the first answer", () => {
+test("a round trip is measured once, from the first ping to the first pong", () => {
   const metrics = createMetrics();
   const traffic = createTraffic({ ...metrics, self: alice, digest })(bob);
   traffic.connected(true);
@@ -43,7 +43,7 @@ test("a round trip counts once, from the first question to the first answer", ()
   expect(metrics.render()).toMatch(/_round_trip_time_seconds_count\{To="[0-9a-f]+"\} 1\n/);
 });
 
-test("a member that went shows as not connected, with the age of its last word", async () => {
+test("a member that disconnected is shown as not connected, with the time since it was last heard", async () => {
   const metrics = createMetrics();
   const { count, observe } = metrics;
   const a = await startPeer(alice, { ...oftenPinged, count, observe });
@@ -66,7 +66,7 @@ test("a member that went shows as not connected, with the age of its last word",
   expect(active()).toBe("0");
 });
 
-test("a member that is turned away is shown with the reason, whoever dialled", async () => {
+test("a refused member is shown with the reason, whichever side dialled", async () => {
   const a = await startPeer(alice);
   a.verify.mockRejectedValue(new Error("the compose hash is not allowed"));
   const b = await startPeer(bob);
@@ -82,7 +82,7 @@ test("a member that is turned away is shown with the reason, whoever dialled", a
   expect(a.peers.traffic(carol).lastHeardMs).toBeNull();
 });
 
-test("a member that says what it must not is shown as well", async () => {
+test("a member that sends an invalid frame is shown with the refusal", async () => {
   const a = await startPeer(alice);
   a.peers.setRoster([nowhere(bob)]);
   const identity = await createBootIdentity();

@@ -43,7 +43,7 @@ const applied = (index: number, of: Term): Outcome => ({
   result: "1",
 });
 
-test("a command is answered by the entry at its place", async () => {
+test("a command resolves with the outcome of the entry at its index", async () => {
   const { calls, command, place } = open();
   const fate = command();
   place(7, term(2));
@@ -51,7 +51,7 @@ test("a command is answered by the entry at its place", async () => {
   expect(await fate).toEqual(applied(7, term(2)));
 });
 
-test("a command whose caller has gone is wanted until it is in the log, and no longer", async () => {
+test("a command whose caller has gone is dropped unless it is already in the log", async () => {
   const { calls, tickets, place } = open();
   const [gone, late] = [new AbortController(), new AbortController()];
   const first = fateOf(calls.command((ticket) => tickets.push(ticket), gone.signal));
@@ -67,7 +67,7 @@ test("a command whose caller has gone is wanted until it is in the log, and no l
   expect(await second).toEqual(applied(7, term(2)));
 });
 
-test("a command that was not taken up in time is not carried out later", async () => {
+test("a command that timed out before it was appended is not executed later", async () => {
   const { calls, clock, command, tickets } = open();
   const fate = command();
   clock.nowMs = limits.commandMsMax;
@@ -76,7 +76,7 @@ test("a command that was not taken up in time is not carried out later", async (
   expect(tickets.map(calls.isWanted)).toEqual([false]);
 });
 
-test("a command whose place another term's entry took did definitely not happen", async () => {
+test("a command whose index went to another term's entry fails as definite", async () => {
   const { calls, command, place } = open();
   const fate = command();
   place(7, term(2));
@@ -84,7 +84,7 @@ test("a command whose place another term's entry took did definitely not happen"
   expect(await fate).toBe("leader.unknown");
 });
 
-test("a command in the log that is never committed has an open fate", async () => {
+test("a command that is appended but never committed has an unknown outcome", async () => {
   const { calls, clock, command, place } = open();
   const fate = command();
   place(7, term(2));
@@ -103,7 +103,7 @@ const led = (by: Term, isSelf = false) => ({
   isSelf,
 });
 
-test("a command in the log of a leader that was replaced does not wait to its time-out", async () => {
+test("a command in a replaced leader's log fails before its timeout", async () => {
   const { calls, clock, command, place } = open();
   const fate = command();
   place(7, term(2));
@@ -127,7 +127,7 @@ test.each([
   expect(await fate).toEqual(applied(7, term(2)));
 });
 
-test("commands of a term that is over hold up none of the next", async () => {
+test("commands of an earlier term do not delay those of the next term", async () => {
   const { calls, command, place } = open();
   const old = [command(), command()];
   place(7, term(2));
@@ -144,7 +144,7 @@ test("commands of a term that is over hold up none of the next", async () => {
   expect(await next).toEqual(applied(8, term(4)));
 });
 
-test("a node that stops leaves commands in the log open, and declines the others", async () => {
+test("a stopping node reports appended commands as unknown, and declines the others", async () => {
   const { calls, command, place, read } = open();
   const inLog = command();
   place(7, term(2));
@@ -160,7 +160,7 @@ test("calls beyond the limit are refused at once", async () => {
   expect(await command()).toBe("overloaded");
 });
 
-test("a read waits until its index is applied here, or fails in time", async () => {
+test("a read waits until its index is applied, or times out", async () => {
   const { calls, clock } = open();
   const soon = fateOf(calls.applied(5));
   const late = fateOf(calls.applied(9));

@@ -15,7 +15,7 @@ const writes: readonly Write[] = [
 ];
 const payload = encodeWrites(writes, sha256Bytes);
 
-test("who may read a key is told who wrote it, and nobody else", () => {
+test("a write's author is shown only to callers who may read the key", () => {
   const written = encodeWrites(
     [...writes, { kind: "author", value: bytesOf("ada"), salt }],
     sha256Bytes,
@@ -24,7 +24,7 @@ test("who may read a key is told who wrote it, and nobody else", () => {
   expect(describePayload(written, () => false)).not.toHaveProperty("author");
 });
 
-test("to know of leases, as all users may, is not to know who keeps them", () => {
+test("permission to list leases does not reveal their owners", () => {
   const author = { kind: "author", value: bytesOf("ada"), salt } as const;
   const mayList = (_key: string, space = "data") => space === "system";
   for (const its of [writes, writes.slice(1)]) {
@@ -36,7 +36,7 @@ test("to know of leases, as all users may, is not to know who keeps them", () =>
   expect(describePayload(added, mayList)).toMatchObject({ author: "ada" });
 });
 
-test("a lease is named to who may read its key, and to no stranger by another name", () => {
+test("a lease id is shown only to callers who may read its key", () => {
   expect(describePayload(payload, () => false)).toEqual({
     writes: [{ put: "lock" }, { put: "lease/…", space: "system" }],
   });

@@ -64,7 +64,7 @@ test("heartbeats do not lower the age, and a late confirmation counts from its r
   expect(age.ageMs()).toBe(0);
 });
 
-test("a follower that is behind stays old until it has applied what was confirmed", async () => {
+test("a lagging follower's state age grows until it has applied the confirmed index", async () => {
   const { age, pass, confirm, apply } = follower();
   pass(suspectAfterMs);
   await confirm(500);

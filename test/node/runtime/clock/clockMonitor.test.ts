@@ -32,7 +32,7 @@ function startMonitor(wallErrorMs: number, answers: (trueMs: number) => (string 
 
 const rightAnswers = (trueMs: number) => [String(trueMs), String(trueMs)];
 
-test("a right clock costs no call to the chain and no line in the log", async () => {
+test("a correct clock causes no chain request and no log line", async () => {
   const { run, rpc, log } = startMonitor(0, rightAnswers);
   await run(100);
   expect([rpc.mock.calls, log.warn.mock.calls, log.info.mock.calls]).toEqual([[], [], []]);
@@ -51,14 +51,14 @@ test("a wrong clock is logged once, and so is its correction", async () => {
   expect(log.info).toHaveBeenCalledOnce();
 });
 
-test("members that are silent, unconfirmed or garbled are no evidence", async () => {
+test("missing, unconfirmed or malformed times from members are ignored", async () => {
   const { clock, run } = startMonitor(2 * dayMs, () => [null, "", "1e99"]);
   await run(20);
   expect(clock.status()).toMatchObject({ confirmed: false, aheadMs: { members: null } });
   expect(encodeTime(clock)).toHaveLength(0);
 });
 
-test("a member that starts behind the chain asks the others every second until one answers", async () => {
+test("a member that starts behind the chain queries the others every second until one responds", async () => {
   let answers = (_trueMs: number): (string | null)[] => [null, null];
   const { run, readNewBlock, errorMs } = startMonitor(-dayMs, (trueMs) => answers(trueMs));
   readNewBlock();
@@ -85,6 +85,6 @@ test("a chain that is unreachable does not stop the cluster time", async () => {
   expect(errorMs()).toBe(0);
 });
 
-test("the question has a service's name, since members close the channel for any other", () => {
+test("the clock request uses a valid service name, since members close the channel otherwise", () => {
   expect(isServiceName(clockService)).toBe(true);
 });

@@ -34,7 +34,7 @@ describe.each([2, -2, 400, -400])("a wall clock that jumps by %i days", (days) =
     expect([clock.status().ok, errorMs()]).toEqual([true, 0]);
   });
 
-  test("is not followed because a minority of the members has that time", () => {
+  test("is not followed if only a minority of the members has that time", () => {
     const { time, clock, errorMs } = startMachine();
     clock.noteMembers([time.trueMs], 2);
     time.wallErrorMs = jumpMs;
@@ -91,7 +91,7 @@ describe("a member that starts with a wrong wall clock", () => {
     expect(errorMs()).toBe(0);
   });
 
-  test("lets no time count as passed, and tells its time to nobody, until it is confirmed", () => {
+  test("treats no time as passed, and shares no time, until it is confirmed", () => {
     const { time, clock, readIdleChain, readNewBlock } = startMachine(2 * dayMs);
     const [yesterdayMs, tomorrowMs] = [time.trueMs - dayMs, time.trueMs + dayMs];
     readIdleChain();
@@ -109,7 +109,7 @@ describe("a member that starts with a wrong wall clock", () => {
   });
 });
 
-test("the old newest block of an idle chain is no evidence, also if it is given as the pending one", () => {
+test("the last block of an idle chain is ignored, even if it is returned as the pending block", () => {
   const { time, clock, pass, errorMs, readIdleChain } = startMachine();
   readIdleChain();
   pass(1_000);

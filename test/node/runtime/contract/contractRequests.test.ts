@@ -115,7 +115,7 @@ const failure = (kind: ContractRequest["kind"], reason: string) => ({
   fault: { reason: `Error: ${reason}` },
 });
 
-test("who is pending is admitted by the slot it waits in", async () => {
+test("a pending node is admitted by its slot", async () => {
   const caughtUp = bootKey("0d".repeat(32));
   const { sent } = await carryOut({
     kind: "admit",
@@ -129,12 +129,12 @@ test("who is pending is admitted by the slot it waits in", async () => {
 test.each([
   { who: "a member", member: c, slot: 9 },
   { who: "who waits to become one", member: d, slot: 8 },
-])("$who is removed by its slot", async ({ member, slot }) => {
+])("a removal of $who names its slot", async ({ member, slot }) => {
   const { sent } = await carryOut({ kind: "remove", mandate: mandate(5), member });
   expect(sent).toEqual([["remove", { mandate: 5, slot }]]);
 });
 
-test("who is neither is not removed, and a member is not admitted twice", async () => {
+test("an unlisted wallet is not removed, and a member is not admitted twice", async () => {
   const stranger = memberId(`0x${"e5".repeat(20)}`);
   const removal = await carryOut({ kind: "remove", mandate: mandate(5), member: stranger });
   expect(removal).toMatchObject({
@@ -154,7 +154,7 @@ test("who is neither is not removed, and a member is not admitted twice", async 
   });
 });
 
-test("a quorum's consent to a removal goes to the chain by slots", async () => {
+test("a quorum's removal votes are sent to the chain by slot", async () => {
   const against = {
     kind: "submit-removal",
     mandate: mandate(5),
@@ -196,13 +196,13 @@ test.each([
   });
 });
 
-test("a certificate without a quorum of right signatures is not sent, and says whose are not", async () => {
+test("a certificate without a quorum of valid signatures is not sent, and the invalid signers are logged", async () => {
   const { sent, warnings } = await carryOut(anchor([signed(a), signed(b, "0x"), signed(c, by(a))]));
   const reason = `the certificate of index 12 lacks a quorum, the signatures for ${b}, ${c} left out`;
   expect({ sent, warnings }).toMatchObject({ sent: [], warnings: [failure("anchor", reason)] });
 });
 
-test("one member's signature, given twice, is no quorum", async () => {
+test("one member's signature, given twice, is not a quorum", async () => {
   const { sent, warnings } = await carryOut(anchor([signed(a), signed(a)]));
   const reason = "the certificate of index 12 lacks a quorum";
   expect({ sent, warnings }).toMatchObject({ sent: [], warnings: [failure("anchor", reason)] });
@@ -217,7 +217,7 @@ test("evidence goes to the chain as the member signed it", async () => {
   expect(sent).toEqual([["reportEquivocation", evidence]]);
 });
 
-test("evidence that its culprit did not sign is not sent", async () => {
+test("evidence that the accused member did not sign is not sent", async () => {
   const byOther = await carryOut(report(by(b), by(a, otherRoot)));
   const what = `the evidence of index 12 against ${b} is signed by`;
   expect(byOther).toMatchObject({

@@ -37,7 +37,7 @@ function chainOf(leaders: readonly number[]) {
   return { asked, mandates: keepMandates(read, names, log) };
 }
 
-test("the chain is asked once for each news, for the blocks since the last", async () => {
+test("the chain is queried once per change, for the blocks since the last query", async () => {
   const { asked, mandates } = chainOf([0, 2, 1]);
   mandates.onView(viewAt(2, 25n));
   await expect.poll(() => mandates.latest().map(({ leader }) => leader)).toEqual([2, 0]);
@@ -50,7 +50,7 @@ test("the chain is asked once for each news, for the blocks since the last", asy
   ]);
 });
 
-test("what a reorganisation took back is forgotten", async () => {
+test("a mandate that a reorganisation reverted is forgotten", async () => {
   const { mandates } = chainOf([0, 2]);
   mandates.onView(viewAt(2, 25n));
   await expect.poll(() => mandates.latest().length).toBe(2);
@@ -69,7 +69,7 @@ test("a mandate that a reorganisation gave to another leader is read again", asy
   await expect.poll(() => mandates.latest()[0]?.leader).toBe(1);
 });
 
-test("a read that fails is made again with the next view", async () => {
+test("a failed read is retried with the next view", async () => {
   let fails = true;
   const read = async () => {
     if (fails) throw new Error("no logs here");
@@ -84,7 +84,7 @@ test("a read that fails is made again with the next view", async () => {
   await expect.poll(() => mandates.latest().length).toBe(1);
 });
 
-test("a mandate names those who had the slots then, even if a slot has changed hands", async () => {
+test("a mandate names the members who held the slots at that time, even if a slot was reused", async () => {
   const removal = { ...begun(3, 0), voters: [], removed: { slot: 1, tokenId: 7n } };
   const mandates = keepMandates(async () => [begun(2, 1), removal, begun(4, 1)], names, log);
   mandates.onView(chainViewOf({ tokens: [1, 2, 3], mandate: 4 }));

@@ -15,7 +15,7 @@ test.each([
   expect(names.ofToken(2n)).toBe(name);
 });
 
-test("a token whose name is unknown is called by its id, and a stranger by its wallet", () => {
+test("a token without a known name is called by its id, and a non-member by its wallet", () => {
   const names = createMemberNames();
   names.onView(chainViewOf({ tokens: [1, 2] }));
   expect(names.ofWallet(walletOf(2))).toBe("token-2");

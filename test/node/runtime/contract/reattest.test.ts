@@ -58,7 +58,7 @@ function start(changes: Partial<ReattestOptions> = {}) {
   return { state, told, lines, onBlock, reattest, controller };
 }
 
-test("boots are judged again when it is time, and those refused are told, once", async () => {
+test("boots are verified again periodically, and refusals are reported once", async () => {
   const { state, told, lines } = start({ everyMs: 2 });
   state.listed.delete(second);
   await expect.poll(() => told).toEqual([[second]]);
@@ -83,7 +83,7 @@ test("a boot that is no longer in use is not kept", async () => {
   await expect.poll(() => state.kept).toEqual([false, true]);
 });
 
-test("a change of what the contract admits has them judged at once", async () => {
+test("a change of the contract's admission rules triggers verification at once", async () => {
   const asked: (readonly [bigint, bigint])[] = [];
   const { state, told, onBlock } = start({
     policyChanged: async (from, to) => {
@@ -106,14 +106,14 @@ test("a change of what the contract admits has them judged at once", async () =>
   ]);
 });
 
-test("what the door refuses between two rounds is told as well", async () => {
+test("a boot refused on connection between two rounds is reported too", async () => {
   const { state, told } = start();
   state.refused = [first];
   await expect.poll(() => told).toEqual([[first]]);
   expect(state.rounds).toBe(0);
 });
 
-test("where nothing can be judged, verdicts stay, and it is tried again", async () => {
+test("a failed verification round keeps the verdicts and is retried", async () => {
   let tries = 0;
   const { told, lines } = start({
     everyMs: 2,
@@ -154,14 +154,14 @@ test("a change that could not be looked up is found with the next blocks", async
   expect(asked).toEqual([[2n, 3n]]);
 });
 
-test("too many blocks to look through are as good as a change", async () => {
+test("a range with too many blocks to search counts as a change", async () => {
   const { state, onBlock } = start({ policyChanged: () => expect.unreachable("it was asked") });
   onBlock(1n);
   onBlock(1_002n);
   await expect.poll(() => state.rounds).toBe(1);
 });
 
-test("it ends with its signal", async () => {
+test("re-attestation stops when its signal aborts", async () => {
   const { reattest, controller } = start();
   controller.abort();
   await expect(reattest.ended).resolves.toBeUndefined();

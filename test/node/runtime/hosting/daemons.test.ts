@@ -3,7 +3,7 @@ import { type Report, service, value, z } from "../../../../node/src/framework/s
 import { startDaemons } from "../../../../node/src/runtime/hosting/daemons.ts";
 import type { AtMember } from "../../../../node/src/runtime/hosting/memberServices.ts";
 
-test("a daemon that fails begins again, and ends with its node", async () => {
+test("a failed daemon is restarted, and stops with its node", async () => {
   const ending = new AbortController();
   const reported = Promise.withResolvers<unknown>();
   const of = service("probe", { count: value(z.number()) });

@@ -17,14 +17,14 @@ function stubborn(): void {
 test.each([
   ["a loop without an end", stubborn],
   ["a pattern that goes back for ever", () => /^(a+)+$/.test(`${"a".repeat(60)}b`)],
-])("%s is ended, and says after how long", (_what, run) => {
+])("%s is terminated, and the error has the elapsed time", (_what, run) => {
   expect(() => withDeadline(20, run)).toThrow(DeadlineError);
   expect(() => withDeadline(20, run)).toThrow(
     /^it was ended after \d+ ms: expected at most 20 ms$/,
   );
 });
 
-test("what ends in time returns or throws as it would alone, and leaves the rest for later", async () => {
+test("code that finishes in time returns or throws normally, and its promises run later", async () => {
   const steps: string[] = [];
   const slip = new Error("a slip");
   const left = withDeadline(60_000, () => Promise.resolve().then(() => steps.push("left behind")));
@@ -38,7 +38,7 @@ test("what ends in time returns or throws as it would alone, and leaves the rest
   expect(steps).toEqual(["returned", "left behind"]);
 });
 
-test("what runs within another one ends with it", () => {
+test("nested code is bound by the outer deadline", () => {
   expect(withDeadline(60_000, () => withDeadline(60_000, () => 5) + 1)).toBe(6);
   const endless = () => withDeadline(50, () => withDeadline(60_000, forever));
   expect(endless).toThrow(DeadlineError);

@@ -5,7 +5,7 @@ type Deadline = typeof import("../../../../node/src/runtime/hosting/deadline.ts"
 const copy = new URL("../../../../node/src/runtime/hosting/deadline.ts?rest", import.meta.url);
 const { DeadlineError, withDeadline }: Deadline = await import(copy.href);
 
-test("the thread that watches deadlines ends while none is set, and comes back with the next", () => {
+test("the deadline thread stops while idle, and restarts with the next deadline", () => {
   onTestFinished(() => void vi.useRealTimers());
   vi.useFakeTimers({ toFake: ["setInterval", "clearInterval"] });
   withDeadline(60_000, () => undefined);

@@ -59,7 +59,7 @@ function leaderWith(deadlineMs: () => number, quotaBytes = Number.POSITIVE_INFIN
   };
 }
 
-test("wherever a command is cut off, nothing is written, and the next ones are carried out", () => {
+test("a command terminated at any point writes nothing, and later commands still run", () => {
   let ms = 0;
   const { leader, follower, carryOut } = leaderWith(() => ms);
   for (let at = 1; at <= 40; at += 1) {
@@ -81,7 +81,7 @@ test("a full store is not logged or counted as a failure of the service", () => 
   expect(noted).toEqual([]);
 });
 
-test("it is told of by name, with how long it ran", () => {
+test("a terminated command is logged with its name and duration", () => {
   const { carryOut, noted } = leaderWith(() => 5);
   const said = expect.stringMatching(/it was ended after \d+ ms: expected at most 5 ms/);
   expect(carryOut("POST /endless")).toEqual({ code: "command.failed", reason: said });
@@ -89,7 +89,7 @@ test("it is told of by name, with how long it ran", () => {
   expect(noted).toEqual([["service_failures_total", { service: "rows" }], failed]);
 });
 
-test("the store changes only once a command has ended, so that none can be cut off meanwhile", () => {
+test("the store changes only after a command has finished, so termination cannot corrupt it", () => {
   const { leader, carryOut } = leaderWith(() => 60_000);
   keysWritten = () => leader.store().data.keyCount;
   carryOut("POST /row", "before");
@@ -115,7 +115,7 @@ test("a slow command is reported from its second run on", () => {
   expect(warnings).toEqual([{ service: "rows", what: "POST /row", ms: 51 }]);
 });
 
-test("time without the processor does not make a command slow", () => {
+test("time spent off the CPU does not count towards a slow command", () => {
   const { host, warnings } = warningHost();
   host.onTaken("rows", "POST /row", 0);
   const beganMs = host.nowMs();

@@ -39,7 +39,7 @@ function arrange() {
   };
 }
 
-test("what comes while a turn has time left is done at once, without a promise or another turn", () => {
+test("work runs synchronously while the turn has time left", () => {
   const { work, short, long, due, turn } = arrange();
   expect(work.run(short("a", 1))).toBe("a");
   expect(work.runSteps(long("b", 0))).toBe("b");
@@ -47,14 +47,14 @@ test("what comes while a turn has time left is done at once, without a promise o
   expect(turn()).toBe("a");
 });
 
-test("eight pieces that each take a turn's time have a turn each", async () => {
+test("eight tasks that each fill a turn run in eight turns", async () => {
   const { work, short, turn } = arrange();
   const all = [..."12345678"].map((name) => work.run(short(name, 40)));
   expect([..."12345678"].map(turn)).toEqual([..."12345678"]);
   expect(await Promise.all(all)).toEqual([..."12345678"]);
 });
 
-test("long work goes on by slices, and short work does not wait for its end", async () => {
+test("long work runs in slices, and short work does not wait for it to finish", async () => {
   const { work, short, long, turn } = arrange();
   const first = work.runSteps(long("a", 12));
   const second = work.runSteps(long("b", 12));
@@ -74,7 +74,7 @@ test("long work has a slice of each turn, however much short work there is", () 
   expect([turn(), turn(), turn()]).toEqual(["aa1", "aa2", "aa3"]);
 });
 
-test("what may be long but is not goes before what is", () => {
+test("new work in steps runs before work that is known to be long", () => {
   const { work, short, long, turn } = arrange();
   void work.runSteps(long("a", 20));
   void work.run(short("1", 10));
@@ -82,7 +82,7 @@ test("what may be long but is not goes before what is", () => {
   expect([turn(), turn()]).toEqual(["aa1", "aabaaaaaaaa"]);
 });
 
-test("who asks gets what went wrong, and others go on", async () => {
+test("an error reaches its caller, and other work continues", async () => {
   const { work, short, turn } = arrange();
   const fail = () => {
     throw new Error("a bug");
@@ -96,7 +96,7 @@ test("who asks gets what went wrong, and others go on", async () => {
   expect(await fine).toBe("2");
 });
 
-test("work within other work is a part of it", () => {
+test("nested work counts as part of the outer work", () => {
   const { work, short, turn } = arrange();
   void work.run(() => {
     short("1", 40)();
@@ -107,7 +107,7 @@ test("work within other work is a part of it", () => {
 
 const workCount = fc.integer({ min: 2, max: 20 });
 
-test("long work that came together ends in that order, and the first soon", () => {
+test("long tasks that arrive together finish in order, and the first one early", () => {
   fc.assert(
     fc.property(workCount, fc.integer({ min: 20, max: 200 }), (count, steps) => {
       const { work, long, due, turn } = arrange();
@@ -125,7 +125,7 @@ test("long work that came together ends in that order, and the first soon", () =
   );
 });
 
-test("short work is done by the next turn, and long work ends, beside any that never does", () => {
+test("endless work starves neither short work nor other long work", () => {
   const arriving = fc.array(fc.integer({ min: 0, max: 4 }), { minLength: 1, maxLength: 30 });
   fc.assert(
     fc.property(workCount, arriving, (count, shortInTurn) => {

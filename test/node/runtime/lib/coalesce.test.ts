@@ -32,7 +32,7 @@ test("a call that comes once the work has begun does not share it", async () => 
   expect(await second).toBe(2);
 });
 
-test("all who share it learn of its failure, thrown or rejected, and the next call tries again", async () => {
+test("a failure, thrown or rejected, reaches all callers, and the next call retries", async () => {
   let fails: "by a throw" | "by a rejection" | "not" = "by a throw";
   const call = coalesce((): Promise<string> => {
     if (fails === "by a throw") throw new Error(fails);

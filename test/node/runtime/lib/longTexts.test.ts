@@ -11,7 +11,7 @@ import {
   written,
 } from "../../../../node/src/store/codec.ts";
 
-test("the host reads and writes texts as the store itself does", () => {
+test("the native text conversion matches the store's own", () => {
   const through = (by: LongTexts | null, bytes: Uint8Array, from: number) => {
     handLongTextsTo(by);
     const text = textOf(bytes, from, bytes.length);

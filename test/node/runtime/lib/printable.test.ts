@@ -10,17 +10,17 @@ test.each([
   ["separates lines in another way", "no\u2028Verified", "no\\u2028Verified"],
   ["turns the text around it", "\u202edeifireV\u2066", "\\u202edeifireV\\u2066"],
   ["is not to be seen", "a\u200bb\u{e0041}", "a\\u200bb\\udb40\\udc41"],
-])("text that %s is shown as what it is", (_, text, shown) => {
+])("text that %s is escaped", (_, text, shown) => {
   expect(printable(text)).toBe(shown);
 });
 
-test("what people write stays as it is", () => {
+test("ordinary text is unchanged", () => {
   const text = 'Größe "12" → 东京 🚀';
   expect(printable(text)).toBe(text);
   expect(printableLines(`${text}\n${text}\n`)).toBe(`${text}\n${text}\n`);
 });
 
-test("JSON says the same as before", () => {
+test("escaped JSON parses to the same value", () => {
   fc.assert(
     fc.property(fc.jsonValue(), (value) => {
       const text = JSON.stringify(value);

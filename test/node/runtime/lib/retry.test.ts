@@ -10,7 +10,7 @@ function failing(times: number) {
   };
 }
 
-test("what fails is tried again until it succeeds, and every failure is told", async () => {
+test("a failing attempt is retried until it succeeds, and every failure is reported", async () => {
   const failures: string[] = [];
   const onFailure = (error: unknown) => failures.push(String(error));
   const result = await retry(failing(3), { onFailure, firstPauseMs: 1 });
@@ -19,7 +19,7 @@ test("what fails is tried again until it succeeds, and every failure is told", a
   expect(failures).toEqual(["Error: attempt 1", "Error: attempt 2", "Error: attempt 3"]);
 });
 
-test("whoever is told of a failure may give up", async () => {
+test("onFailure can stop the retries by throwing", async () => {
   const onFailure = (error: unknown) => {
     throw error;
   };
@@ -33,7 +33,7 @@ test("an aborted wait ends with the signal's own reason, however long the pause"
   await expect(waiting).rejects.toThrow("the node is stopping");
 });
 
-test("an attempt that never ends is left when the signal says so", async () => {
+test("a hanging attempt is abandoned when the signal aborts", async () => {
   const stop = new AbortController();
   const onFailure = () => expect.unreachable();
   const attempt = () => new Promise<never>(() => stop.abort(new Error("the node is stopping")));

@@ -27,7 +27,7 @@ const stateProof: fc.Arbitrary<StateProof> = fc.record({
   neighbour: fc.option(fc.record({ keyHash: bytes(32), recordHash: bytes(32) })),
 });
 
-test("a proof is read as it was written, whatever the bytes", () => {
+test("a proof with arbitrary bytes survives a round trip", () => {
   fc.assert(
     fc.property(stateProof, (proof) => {
       const text = JSON.stringify(written({ ...keyProof, proof }));
@@ -36,7 +36,7 @@ test("a proof is read as it was written, whatever the bytes", () => {
   );
 });
 
-test("text beside the bytes must be theirs, and a long one is not said twice", () => {
+test("the text field must match the bytes, and is left out for long values", () => {
   const saying = (text: string) => ({ ...written(keyProof), key: { base64: "YQ==", text } });
   expect(proofSchema.safeParse(saying("a")).success).toBe(true);
   expect(proofSchema.safeParse(saying("b")).success).toBe(false);

@@ -91,7 +91,7 @@ function putting(key: string) {
   return { kind: "command", payload: encodeWrites([write], sha256Bytes) } as const;
 }
 
-test("what others write does not keep a key waiting that is as it was; its own change does", async () => {
+test("a proof waits for the next checkpoint only if its own key has changed", async () => {
   const { commit, certify, of, pass } = node();
   commit(putting("a"), putting("b"), mark, putting("b"));
   await certify();
@@ -104,7 +104,7 @@ test("what others write does not keep a key waiting that is as it was; its own c
   expect(await absent).toMatchObject({ revision: 5, held: null });
 });
 
-test("where nothing has changed since a certified mark, the answer is there at once", async () => {
+test("a proof is returned at once if nothing has changed since a certified mark", async () => {
   const { commit, raise, certify, of, stateHash } = node();
   commit(raise(5), mark);
   await certify();
@@ -121,7 +121,7 @@ test("where nothing has changed since a certified mark, the answer is there at o
   expect((await of("none")).held).toBeNull();
 });
 
-test("it is taken at the mark, though the same batch goes on, and given once that is signed", async () => {
+test("a proof is taken at a mark in the middle of a batch, and returned once that is signed", async () => {
   const { commit, raise, certify, of, pass, stateHash } = node();
   commit(raise(1), mark, raise(1));
   await certify();
@@ -139,7 +139,7 @@ test("it is taken at the mark, though the same batch goes on, and given once tha
   });
 });
 
-test("without a quorum's signatures it ends in time", async () => {
+test("a proof times out without a quorum's signatures", async () => {
   const { commit, raise, certify, of, pass } = node();
   commit(raise(1), mark);
   await certify(undefined, [1]);
@@ -163,7 +163,7 @@ test("a proof waits for the Merkle tree, and fails with that reason if it takes 
   expect(await asked).toMatchObject({ held: { value: { text: "1" } } });
 });
 
-test("whoever waits is told that the node stops", async () => {
+test("a waiting caller is rejected when the node stops", async () => {
   const { of, pass } = node();
   const stopping = () => {
     throw new Error("stopping");

@@ -87,12 +87,12 @@ test("a receipt has the entry, its path, the checkpoint, and its signatures by s
   expect(receiptSchema.parse(JSON.parse(JSON.stringify(receipt)))).toEqual(receipt);
 });
 
-test("the first entry follows the hash of nothing", async () => {
+test("the first entry's previous hash is the zero hash", async () => {
   const node = nodeWith(replicaIn({ entries, certificate: await certified(20), roster }));
   expect((await node.of(1)).prevHash).toBe(prefixed(noHash));
 });
 
-test("the path of every entry is that of the definition, at every size", async () => {
+test("every entry's path matches the reference definition, at every log size", async () => {
   for (let size = 1; size <= entries.length; size += 1) {
     const node = nodeWith(replicaIn({ entries, certificate: await certified(size), roster }));
     const hashes = hashesOf(entries.slice(0, size));
@@ -138,7 +138,7 @@ test("paths stay right while the log grows, is certified further and is compacte
   );
 });
 
-test("a path under a certificate that others were made under costs few hashes", async () => {
+test("further paths under the same certificate need few hashes", async () => {
   const many = logOf(1_000);
   const certificate = namedBy({ checkpoint: checkpointOf(many, many.length) });
   const replica = replicaIn({ entries: many, certificate, roster });
@@ -171,7 +171,7 @@ test("an entry beyond the newest certificate has no receipt yet", async () => {
   await expect(nodeWith(replica).of(20)).resolves.toMatchObject({ index: 20 });
 });
 
-test("without a certificate, or without a view of the contract, there is none yet", async () => {
+test("no receipt is available without a certificate or a view of the contract", async () => {
   const none = replicaIn({ entries, certificate: null, roster });
   expect(await faultOf(nodeWith(none).of(1))).toEqual(notYet(0));
   const blind = replicaIn({ entries, certificate: await certified(20), roster });
@@ -213,7 +213,7 @@ test("a signature that its member did not make is left out", async () => {
   expect(signatures.map(({ slot }) => slot)).toEqual([0, 2]);
 });
 
-test("a certificate that falls short without wrong signatures counts for nothing", async () => {
+test("a certificate without a quorum of valid signatures is ignored", async () => {
   const short = await forgedBy(1, 20, [0, 1]);
   const node = nodeWith(replicaIn({ entries, certificate: short, roster }));
   expect(await faultOf(node.of(3))).toEqual(notYet(0));
@@ -223,7 +223,7 @@ test("a certificate that falls short without wrong signatures counts for nothing
   expect((await node.of(3)).checkpoint.index).toBe(10);
 });
 
-test("who is revoked or no member any more does not count", async () => {
+test("signatures of revoked or removed members do not count", async () => {
   const certificate = await certified(20, [0, 1, 2]);
   const revoked = replicaIn({ entries, certificate, roster, view: { revoked: [addressIn(1)] } });
   const { signatures } = await nodeWith(revoked).of(3);
@@ -252,14 +252,14 @@ test("each signature of a certificate is recovered once", async () => {
   expect(node.recovered).toHaveLength(2);
 });
 
-test("a root that is not this log's is a defect, not a receipt", async () => {
+test("a certified root that does not match the log throws instead of giving a receipt", async () => {
   const other = checkpointOf(logOf(19), 19);
   const certificate = await certificateBy([0, 1], { ...other, index: 20 });
   const node = nodeWith(replicaIn({ entries, certificate, roster }));
   await expect(node.of(3)).rejects.toThrow(/a quorum signed the root/);
 });
 
-test("an entry that tells of a lease is shown to who may know leases", async () => {
+test("an entry that reveals a lease is shown only to callers who may list leases", async () => {
   const put = { kind: "put", space: "data", salt: makeSalt(), value: bytesOf("1") } as const;
   const lock = { ...put, key: bytesOf("lock"), lease: bytesOf("\0\0\0\0\0\0\0\x07") };
   const payload = encodeWrites([lock], sha256Bytes);

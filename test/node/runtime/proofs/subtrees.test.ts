@@ -17,14 +17,14 @@ function askAll(memory: ReturnType<typeof createSubtreeMemory>): void {
   for (let index = 1; index <= size; index += 1) pathOf({ index, size }, subtreeAt, sha256Tree);
 }
 
-test("it holds at most one subtree for every sixteen entries", () => {
+test("the cache holds at most one subtree for every sixteen entries", () => {
   const memory = createSubtreeMemory();
   askAll(memory);
   expect(memory.size()).toBeGreaterThan(size / 32);
   expect(memory.size()).toBeLessThanOrEqual(size / 16);
 });
 
-test("it forgets what begins before the log, and does not take it up again", () => {
+test("the cache drops subtrees before the start of the log, and does not add them again", () => {
   const memory = createSubtreeMemory();
   askAll(memory);
   memory.forget(size - 100);

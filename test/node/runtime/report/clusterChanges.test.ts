@@ -61,7 +61,7 @@ test("a new leader is reported once, with its voters and the transaction", async
   expect(await follow(history, [first, second, second])).toEqual([elected]);
 });
 
-test("a node that starts does not report what happened before", async () => {
+test("a starting node does not report earlier events", async () => {
   expect(await follow(history, [third, third])).toEqual([]);
 });
 
@@ -112,7 +112,7 @@ test("a new leader is reported even if the endpoint returns no logs", async () =
   ]);
 });
 
-test("an election that a reorganisation takes back is reported as such", async () => {
+test("an election that a reorganisation reverts is reported as reverted", async () => {
   expect(await follow(history, [second, first])).toEqual([
     "new-leader: node1 is the new leader: a reorganisation of the chain took back mandate 2",
   ]);

@@ -10,7 +10,7 @@ function setUp() {
   return { clock, dependencies, lines, note: dependencies.add("database", "no copy") };
 }
 
-test("a part is away since its first failure, with the newest reason, until it answers", async () => {
+test("a dependency is unreachable from its first failure until it responds, with the newest reason", async () => {
   const { clock, dependencies, lines, note } = setUp();
   expect(await dependencies.all()).toEqual([]);
   note("refused");
@@ -34,13 +34,13 @@ test("a part is away since its first failure, with the newest reason, until it a
   expect(lines()?.map((line) => line.at(-1))).toEqual(["0", "0"]);
 });
 
-test("a reason has no password, and is short", () => {
+test("an outage's reason is truncated and contains no password", () => {
   const { dependencies, note } = setUp();
   note(`postgres://me:p@ss@db/x ${"long ".repeat(999)}`);
   expect(dependencies.away()[0]?.reason).toMatch(/^postgres:\/\/db\/x .{200,300}$/);
 });
 
-test("probes run when somebody asks, at most every ten seconds", async () => {
+test("probes run on demand, at most every ten seconds", async () => {
   const { clock, dependencies, note } = setUp();
   let probes = 0;
   dependencies.addProbe(async () => {

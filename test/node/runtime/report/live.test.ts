@@ -53,7 +53,7 @@ const viewOf = ({ view }: Replica, anchor: object | null): ChainView =>
     block: { number: 1n },
   }) as unknown as ChainView;
 
-test("writes a second are the commands committed since the last look", () => {
+test("the write rate counts the commands committed since the last report", () => {
   const look = nodeAt(null);
   expect(look(1, 0).writesPerSecond).toBeNull();
   expect(look(5, 1_000).writesPerSecond).toBe(3);
@@ -64,14 +64,14 @@ test("writes a second are the commands committed since the last look", () => {
   expect(look(10, 60_000).writesPerSecond).toBeNull();
 });
 
-test("what hosts could take back are the entries after the anchor, as old as the first", () => {
+test("unanchored entries are those after the anchor, with the age of the first one", () => {
   expect(nodeAt(null)(8, 0).unanchored).toEqual({ entries: 8, ageMs: 1_999 });
   expect(nodeAt(5)(8, 0).unanchored).toEqual({ entries: 3, ageMs: 1_994 });
   expect(nodeAt(8)(8, 0).unanchored).toEqual({ entries: 0, ageMs: 0 });
   expect(nodeAt(2)(8, 0, 4).unanchored).toEqual({ entries: 6, ageMs: null });
 });
 
-test("a node that has just begun knows nothing yet, and says so", () => {
+test("a node that has just started reports null for everything that it does not know yet", () => {
   const self = { bootKey: replicaOf(0).setup.self.bootKey, endpoint: null, version: "0" };
   const nodeState = newNodeState({ ...self, startedMs: 0 });
   const live = createLive({ nodeState, nowMs: () => 0, wallMs: () => 0, loopDelayMs: () => null });

@@ -107,7 +107,7 @@ function stationWith(known: NodeState["verdicts"]): NodeState {
 
 const judging = stationWith({ of: (bootKey) => verdicts.get(bootKey) ?? null });
 
-test("each member's attestation is what this node found of the boot that speaks for it", () => {
+test("each member's attestation is this node's verdict on its current boot", () => {
   const shown = memberStatuses(judging, nowMs)?.map(({ attestation, attested }) => ({
     attestation,
     attested,
@@ -124,12 +124,12 @@ test("each member's attestation is what this node found of the boot that speaks 
   ]);
 });
 
-test("those are counted whose attestation holds, this node among them", () => {
+test("the attested count includes verified members and this node", () => {
   expect(attestedCounts(judging, nowMs)).toMatchObject({ attested: 2 });
   expect(attestedCounts(stationWith(null), nowMs)).toEqual({ attested: 1, refused: 0 });
 });
 
-test("what passed between this node and the others is told of each by the contract's names", () => {
+test("peer traffic is reported for each other member, under its name in the contract", () => {
   const others = records.slice(1).map(({ slot, id, endpoint }) => ({
     name: `node${slot + 1}`,
     slot,

@@ -146,7 +146,7 @@ test("the status names the endpoints that disagree about the chain, and none bef
   expect(statusOf({ ...nodeState, chain: null }, nowMs).chain.disagreeing).toEqual([]);
 });
 
-test("what a node does not know yet is null, and so is what it has forgotten for now", () => {
+test("status fields are null while unknown, also after a restart", () => {
   const self = { bootKey: selfSeat.bootKey, endpoint: "", version: "0", startedMs: 0 };
   expect(statusOf(newNodeState(self), nowMs)).toMatchObject({
     term: null,
@@ -167,14 +167,14 @@ test("what a node does not know yet is null, and so is what it has forgotten for
   expect(indexes(hearing(alone, 10))).toEqual([10, 10, 10]);
 });
 
-test("the term never falls, also where a leader that was cut off knows an earlier one to serve", () => {
+test("the reported term never decreases, even if an isolated leader sees an earlier one serving", () => {
   const promised = { term: term(5), leaderBootKey: selfSeat.bootKey };
   const termIn = (replica: Replica) => statusOf(stationWith(replica, [viewWith(all)]), nowMs).term;
   expect(termIn(hearing(alone, 10))).toBe(2);
   expect(termIn({ ...hearing(alone, 10), promised })).toBe(5);
 });
 
-test("the lag is what others have committed and this node does not hold", () => {
+test("the lag counts entries that others have committed and this node lacks", () => {
   const lag = (replica: Replica) =>
     statusOf(stationWith(replica, [viewWith(all)]), nowMs).lagEntries;
   expect(lag(alone)).toBeNull();
@@ -204,7 +204,7 @@ test("a member in touch with its leader is healthy and waits for nothing", () =>
   expect(statusOf(nodeState, nowMs).role).toBe("follower");
 });
 
-test("a pending node says how far it is behind, and is not healthy", () => {
+test("a pending node reports its lag, and is unhealthy", () => {
   const pending = viewWith(others, { pending: [recordOf(selfSeat)] });
   const nodeState = stationWith(hearing(alone, 14), [pending]);
   const status = statusOf(nodeState, nowMs);
@@ -216,7 +216,7 @@ test("a pending node says how far it is behind, and is not healthy", () => {
   expect(reasonOf(stationWith(alone, [pending]))).toMatch(/not in touch with any member$/);
 });
 
-test("a removed member says in which mandate, and is not healthy while its leader is heard", () => {
+test("a removed member reports the mandate of its removal, and is unhealthy even if it hears a leader", () => {
   const nodeState = stationWith(hearing(alone, 10), [
     viewWith(all),
     viewWith(others, { number: 7 }),
@@ -228,7 +228,7 @@ test("a removed member says in which mandate, and is not healthy while its leade
   expect(statusOf(stationWith(alone, later), nowMs).waitingFor).toBe(what);
 });
 
-test("who was revoked is told that its wallet cannot register again", () => {
+test("a revoked member reports that its wallet cannot register again", () => {
   const revoked = viewWith([recordOf(selfSeat, true), ...others]);
   const nodeState = stationWith(alone, [revoked, viewWith(others)]);
   expect(statusOf(nodeState, nowMs).waitingFor).toBe(
@@ -236,7 +236,7 @@ test("who was revoked is told that its wallet cannot register again", () => {
   );
 });
 
-test("a registration that was withdrawn before it was admitted says so", () => {
+test("a registration withdrawn before admission is reported as withdrawn", () => {
   const views = [viewWith(others, { pending: [recordOf(selfSeat)] }), viewWith(others)];
   const { waitingFor } = statusOf(stationWith(alone, views), nowMs);
   expect(waitingFor).toMatch(
@@ -244,12 +244,12 @@ test("a registration that was withdrawn before it was admitted says so", () => {
   );
 });
 
-test("a removed member that the contract lists again is no longer said to be removed", () => {
+test("a removed member that the contract lists again is no longer reported as removed", () => {
   const views = [viewWith(all), viewWith(others), viewWith(all)];
   expect(statusOf(stationWith(hearing(alone, 10), views), nowMs)).not.toHaveProperty("waitingFor");
 });
 
-test("a wallet that was never listed is unregistered, and waits for what enrolling says", () => {
+test("a wallet that was never listed is unregistered, and reports what its registration waits for", () => {
   const nodeState = stationWith(hearing(alone, 10), [viewWith(others)]);
   expect(reasonOf(nodeState)).toBe("unregistered: it waits for the contract to list it");
   const enrolling = { ...nodeState, waitingFor: "a membership token" };
@@ -324,7 +324,7 @@ test("a member that waits for the leader of a cold start names it", () => {
   );
 });
 
-test("after an outage a node names the members that it waits for, and what ends the waiting", () => {
+test("a node reports the members that it waits for after an outage, and the remedy", () => {
   const waitingFor = (replica: Replica, view = viewWith(all)) => {
     const nodeState = stationWith(replica, [view]);
     const { waitingFor: told } = statusOf(nodeState, nowMs);
@@ -371,7 +371,7 @@ test("after an outage a node names the members that it waits for, and what ends 
   );
 });
 
-test("without a leader it says that a member speaks another release's messages", () => {
+test("a node without a leader reports a member that uses another protocol version", () => {
   const said = "version 5, expected 6";
   const nodeState = stationWith(alone, [viewWith(all)], said);
   const reason = expect.stringContaining(
@@ -392,7 +392,7 @@ test("the status has the names of this node and of the leader, and the id of its
   expect(unlisted.node).toMatchObject({ name: null, tokenId: null });
 });
 
-test("without a leader and without the chain, a node reports that the election waits for the chain", () => {
+test("a node without a leader or the chain reports that the election waits for the chain", () => {
   const chainProblem = "the chain cannot be reached: connection refused";
   const survivor = stationWith(outage("normal", [[1, "normal"]]), [viewWith(all)]);
   const waitingFor = `the chain: the election of a leader needs it, but ${chainProblem}`;

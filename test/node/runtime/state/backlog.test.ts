@@ -35,7 +35,7 @@ function open() {
 
 const turn = () => new Promise((resolve) => setImmediate(resolve));
 
-test("what is committed while a snapshot is read is applied to its state, in order", async () => {
+test("entries committed while a snapshot is read are applied after it, in order", async () => {
   const { backlog, add, happened, readable } = open();
   const restored = backlog.restore(snapshotAt(5));
   add("6");
@@ -48,7 +48,7 @@ test("what is committed while a snapshot is read is applied to its state, in ord
   expect(happened).toEqual(["state 5", "6", "7", "8"]);
 });
 
-test("a later snapshot takes the place of one that is being read, and of what followed that", async () => {
+test("a later snapshot replaces the one being read, and the work queued behind it", async () => {
   const { backlog, add, happened, readable } = open();
   void backlog.restore(snapshotAt(5));
   add("6");
@@ -60,7 +60,7 @@ test("a later snapshot takes the place of one that is being read, and of what fo
   expect(happened).toEqual(["state 9", "10"]);
 });
 
-test("one that cannot be read is told, and nothing is applied after it", async () => {
+test("an unreadable snapshot rejects, and nothing is applied after it", async () => {
   const { backlog, add, happened, readable } = open();
   readable.set(5, false);
   await expect(backlog.restore(snapshotAt(5))).rejects.toThrow("the snapshot at index 5");
@@ -69,7 +69,7 @@ test("one that cannot be read is told, and nothing is applied after it", async (
   expect(happened).toEqual([]);
 });
 
-test("what takes more than one turn is done in several, and all that comes after it waits", async () => {
+test("long work runs over several turns, and later work waits for it", async () => {
   const { backlog, add, happened } = open();
   add("5", 3);
   add("6");

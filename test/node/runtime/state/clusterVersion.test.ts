@@ -20,7 +20,7 @@ import {
 
 const leading = { ...a, term: term(1), mandate: 1 as Mandate, isSelf: true };
 
-test("5.10 the version goes up once every member has said that it knows the next", () => {
+test("5.10 the cluster version is raised once every member reports support for the next one", () => {
   const machine = createStateMachine(storeOptions);
   const asked: Uint8Array[] = [];
   let nowMs = 0;

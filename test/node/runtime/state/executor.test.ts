@@ -173,7 +173,7 @@ const interruptions = fc.array(
   { maxLength: 4 },
 );
 
-test("whatever happens between its turns, a request does what it does in one, or nothing", () => {
+test("an interrupted request has the same effect as an uninterrupted one, or none", () => {
   const schedules = fc.array(fc.tuple(requests, interruptions), { maxLength: 6 });
   const property = fc.property(schedules, (schedule) => {
     const { machine, log, turn } = hurriedLeader();

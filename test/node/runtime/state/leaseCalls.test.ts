@@ -181,7 +181,7 @@ test.each([
   expect(await keepAlive(7n)).toBe(0);
 });
 
-test("a keep-alive after a lease's end takes its turn in the log, as the expiry may have begun", async () => {
+test("a keep-alive after a lease's end goes through the log, because the expiry may have started", async () => {
   const world = createWorld();
   const { grant, keepAlive } = startLeader(world);
   grant(7n, 10);
@@ -197,7 +197,7 @@ test("a keep-alive waits for a grant that is not committed yet", async () => {
   expect(counts.rounds).toBe(0);
 });
 
-test("time-to-live lists a lease's keys, for those who may read them", async () => {
+test("time-to-live lists a lease's keys only for callers who may read them", async () => {
   const world = { ...createWorld(), rootPassword: "" };
   const { grant, begin, timeToLive } = startLeader(world);
   grant(7n, 10);
@@ -231,7 +231,7 @@ test.each([59, 600])("idle leases of %i s cost the same, however many there are"
   expect(many).toBe(few);
 });
 
-test("leases that end together expire about a thousand at a time, and all of them", () => {
+test("leases that end together all expire, in batches of about a thousand", () => {
   const world = createWorld();
   const { grant, pass } = startLeader(world);
   for (const id of idsUpTo(1_100)) grant(id, 2);

@@ -92,7 +92,7 @@ test("a lease ends once its time is over, and not before", () => {
   expect(keepAlive()).toBe(0);
 });
 
-test("a lease that is renewed before its revocation is carried out goes on", () => {
+test("a lease survives if it is renewed before its revocation is executed", () => {
   const { clock, keepAlive, pass, carryOutAsked } = leader();
   pass(10);
   clock.sweep(leadingIn(1));
@@ -101,7 +101,7 @@ test("a lease that is renewed before its revocation is carried out goes on", () 
   expect(keepAlive()).toBe(TTL);
 });
 
-test("a revocation that was lost is asked for again", () => {
+test("a lost revocation is proposed again", () => {
   const { clock, asked, pass } = leader();
   pass(10);
   for (const _ of [1, 2]) clock.sweep(leadingIn(1));
@@ -111,7 +111,7 @@ test("a revocation that was lost is asked for again", () => {
   expect(asked()).toBe(2);
 });
 
-test("in each term that it leads, a lease has its full time, however soon the term follows", () => {
+test("a short lease gets its full TTL again in each new term", () => {
   const { clock, asked, pass } = leader();
   pass(9);
   clock.sweep(leadingIn(3));

@@ -171,7 +171,7 @@ const step = fc.oneof(
   fc.constantFrom("renew", "renew at an earlier release", "change", "change by snapshot"),
 );
 
-test("a lease never ends before its last renewal has promised", () => {
+test("a lease never ends before the time that its last renewal promised", () => {
   fc.assert(
     fc.property(fc.array(step, { maxLength: 25, size: "max" }), (steps) => {
       const cluster = createCluster();

@@ -58,7 +58,7 @@ function snapshotOf(replicated: Replicated, at: Position): Promise<Snapshot> {
   });
 }
 
-test("a mark is hashed as of its index, for whoever asks later", () => {
+test("a mark's state hash is computed at its index, and can be read later", () => {
   const { replicated, hashed, commit } = open();
   const raise = raising();
   commit(entries([raise(1), mark, raise(2), mark, mark]));
@@ -83,7 +83,7 @@ test("the hashes of the last marks are kept, and no others", () => {
   expect(hashAt(replicated, 25)).toBe(hashAt(replicated, 40));
 });
 
-test("a replica restored from a snapshot hashes alike, and knows no marks before it", async () => {
+test("a replica restored from a snapshot computes the same hashes, and has none for earlier marks", async () => {
   const raise = raising();
   const log = entries([raise(1, "a"), mark, raise(2, "b"), raise(3), mark]);
   const one = open();
@@ -103,7 +103,7 @@ test("a replica restored from a snapshot hashes alike, and knows no marks before
   expect(hashAt(late.replicated, 2)).toBeUndefined();
 });
 
-test("a checkpoint that says what was found here is passed over, as is one not seen here", () => {
+test("a checkpoint causes no divergence if it matches, or if its mark was not hashed here", () => {
   const { replicated, hashed, divergences, commit } = open();
   const raise = raising();
   const log = entries([raise(1), mark]);
@@ -114,7 +114,7 @@ test("a checkpoint that says what was found here is passed over, as is one not s
   expect(replicated.appliedIndex()).toBe(5);
 });
 
-test("a state that went another way is found out, and nothing is applied to it any more", async () => {
+test("a diverged state is detected, and no further entry is applied to it", async () => {
   const raise = raising();
   const before = entries([versionRaised, raise(1, "a")]);
   const [honest, astray] = [open(), open()];
@@ -141,7 +141,7 @@ test("a state that went another way is found out, and nothing is applied to it a
   expect(restored.replicated.appliedIndex()).toBe(4);
 });
 
-test("what is asked of a large change is told once it is hashed, as is that it went another way", async () => {
+test("the hash of a large change, and its divergence, are reported once hashing finishes", async () => {
   const { replicated, divergences, commit } = open();
   const key = Array.from({ length: 2_000 }, (_, at) => String(at));
   const log = entries([versionRaised, ...key.map((each) => raising()(1, each)), mark]);
@@ -153,7 +153,7 @@ test("what is asked of a large change is told once it is hashed, as is that it w
   expect(divergences).toMatchObject([{ own }]);
 });
 
-test("a page of the log shows marks, and checkpoints with what they say", () => {
+test("a log page shows marks, and checkpoints with their content", () => {
   const { replicated, commit } = open();
   const log = entries([mark, taken(1, hash("ab".repeat(32)))]);
   commit(log);
@@ -175,7 +175,7 @@ test("a page of the log shows marks, and checkpoints with what they say", () => 
   ]);
 });
 
-test("a page of the log shows what an increment came to, as the first release did", () => {
+test("a log page shows an increment's result, as the first release did", () => {
   const { replicated, commit } = open();
   const raise = raising();
   const log = entries([raise(5), raise(2)]);
@@ -187,7 +187,7 @@ test("a page of the log shows what an increment came to, as the first release di
   expect([...pageFor(false).entries][0]).not.toHaveProperty("result");
 });
 
-test("the state is captured after few entries as well, if they are large", async () => {
+test("a few large entries also trigger a snapshot", async () => {
   const { replicated, commit } = open();
   const bytes = new Uint8Array(16 * 1_024 * 1_024);
   const large = entries(Array<Body>(5).fill(mark)).map((entry) => ({ ...entry, bytes }));
@@ -201,7 +201,7 @@ test("the state is captured after few entries as well, if they are large", async
   await expect.poll(() => captured).toEqual([5]);
 });
 
-test("after a large snapshot the next waits for as large a log, or five times the entries", async () => {
+test("a snapshot after a large one waits for an equally large log, or five times the entries", async () => {
   const { replicated, commit } = open();
   const heavy = new Uint8Array(8 * 1_024 * 1_024);
   const log = entries([...largePuts(5), ...Array<Body>(16).fill(mark)]).map((entry) =>

@@ -48,7 +48,7 @@ test("streams that have to wait are resumed in order, a few in each turn", async
   expect(resumed).toHaveLength(10);
 });
 
-test("a relay copies no more once the turn's share is used up, until it is resumed", async () => {
+test("a relay pauses once the turn's share is used up, until it is resumed", async () => {
   const bytes = 500_000;
   const source = call(await serve((socket) => socket.resume().end(Buffer.alloc(bytes))));
   const sink = call(await serve((socket) => socket.resume().end()));

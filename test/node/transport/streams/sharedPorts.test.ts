@@ -23,12 +23,12 @@ test.each([
   expect(readSharedPorts(value)).toBeUndefined();
 });
 
-test("entrances are on loopback, and never where exits are", () => {
+test("the shared ports' network must be loopback, and not 127.0.0", () => {
   const values = ["127.77.0", "0.0.0", "10.0.0", "127.0.0", "127.00.0", "127.256.0", "127.1.1.1"];
   expect(values.filter(readLoopbackNetwork)).toEqual(["127.77.0"]);
 });
 
-test("fronts have a range of ports, without those of the node and of shared programs", () => {
+test("FRONT_PORTS is a range that excludes the node's ports and the shared ports", () => {
   const values = ["9000", "9000-9099", "9000-9100", "9001-9000", "0-5", "65535-65536", "9000,9001"];
   expect(values.filter(readPortRange)).toEqual(["9000", "9000-9099"]);
   const problemsOf = (FRONT_PORTS: string) => {
@@ -39,7 +39,7 @@ test("fronts have a range of ports, without those of the node and of shared prog
   expect(ranges.map((range) => problemsOf(range).length)).toEqual([0, 1, 1, 1, 1]);
 });
 
-test("a program is told a name only if /etc/hosts has it for every slot", () => {
+test("a program gets a host name only if /etc/hosts has it for every slot", () => {
   const lines = Array.from({ length: 256 }, (_, slot) => `127.77.0.${slot}\tmy-db${slot}.cluster`);
   const member = { names: ["my-db", "my-db"], network: "127.77.0", slot: 2 };
   expect(memberVariables({ ...member, hosts: lines.join("\n") })).toBe(

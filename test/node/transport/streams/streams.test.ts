@@ -39,7 +39,7 @@ test.each([
   await eventually(() => a.counted("streams db entrance") + b.counted("streams db exit") === 0);
 });
 
-test("either program may end its direction, and the other goes on", async () => {
+test("either program can half-close, and the other direction stays open", async () => {
   const { a, b } = await startPair();
   for (const order of [["client", "server"] as const, ["server", "client"] as const]) {
     const sockets = await openStream(a, b);
@@ -59,7 +59,7 @@ test("a program's reset reaches the other as a reset", async () => {
   expect(await received(client)).toBe(wasReset);
 });
 
-test("a connection that is closed on the way does not look like the end of the data", async () => {
+test("a connection cut in transit causes a reset, not a normal end", async () => {
   const [a, b] = await Promise.all([startSide(alice), startSide(bob)]);
   a.boots.set(bob, b.boot.bootKey);
   b.boots.set(alice, a.boot.bootKey);
@@ -76,7 +76,7 @@ test("a connection that is closed on the way does not look like the end of the d
   expect(await outcomes).toEqual([wasReset, wasReset]);
 });
 
-test("a program that does not read holds up its sender, but neither the channel nor other streams", async () => {
+test("a program that does not read blocks its sender, but not the channel or other streams", async () => {
   const { a, b } = await startPair();
   const { client, server } = await openStream(a, b);
   const mebibyte = Buffer.alloc(2 ** 20);
@@ -100,7 +100,7 @@ test("a program that does not read holds up its sender, but neither the channel 
   expect(server.bytesRead).toBe(bytes);
 });
 
-test("a name that is not offered, or a program that is away, resets the connection", async () => {
+test("a connection is reset if its name is not offered or its program is down", async () => {
   const { a, b } = await startPair();
   expect(await received(call(await a.entrance("db", bob)))).toBe(wasReset);
   expect(a.counted("streams_total db entrance not-shared")).toBe(1);
@@ -118,21 +118,24 @@ test("a connection goes to the first route that takes it", async () => {
 test.each([
   ["entrance", { streamsMax: 1 }, {}],
   ["exit", {}, { streamsMax: 1 }],
-])("the bound at the %s holds for each name, until a stream ends", async (_, ofAlice, ofBob) => {
-  const { a, b } = await startPair(ofAlice, ofBob);
-  const { client, server } = await openStream(a, b);
-  await Promise.all([b.offer("db", echo), b.offer("other", echo)]);
-  const port = await a.entrance("db", bob);
-  expect(await received(call(port))).toBe(wasReset);
-  expect(a.counted("streams_total db entrance full")).toBe(1);
-  expect(await received(call(await a.entrance("other", bob)).end("hi"))).toBe("hi");
-  client.resume().end();
-  server.resume().end();
-  await eventually(() => a.counted("streams db entrance") + b.counted("streams db exit") === 0);
-  expect(await received(call(port).end("hi"))).toBe("hi");
-});
+])(
+  "the stream limit at the %s applies per name, until a stream ends",
+  async (_, ofAlice, ofBob) => {
+    const { a, b } = await startPair(ofAlice, ofBob);
+    const { client, server } = await openStream(a, b);
+    await Promise.all([b.offer("db", echo), b.offer("other", echo)]);
+    const port = await a.entrance("db", bob);
+    expect(await received(call(port))).toBe(wasReset);
+    expect(a.counted("streams_total db entrance full")).toBe(1);
+    expect(await received(call(await a.entrance("other", bob)).end("hi"))).toBe("hi");
+    client.resume().end();
+    server.resume().end();
+    await eventually(() => a.counted("streams db entrance") + b.counted("streams db exit") === 0);
+    expect(await received(call(port).end("hi"))).toBe("hi");
+  },
+);
 
-test("many connections at once do not crowd the members' port", async () => {
+test("many concurrent streams do not exceed the peer port's limit on unverified connections", async () => {
   const { a, b } = await startPair({}, { strangersMax: 2 * defaultLimits.streamDialsMax });
   await b.offer("db", echo);
   const port = await a.entrance("db", bob);
@@ -172,7 +175,7 @@ test("a stream outlives a short loss of the channel", async () => {
   expect(await received(server)).toBe("still here");
 });
 
-test("a key without an attested channel gets no stream, and no stream goes to one", async () => {
+test("a key without an attested channel can neither open nor receive a stream", async () => {
   const { a, b } = await startPair();
   await b.offer("db", echo);
   const { peerEndpoint } = b.address;
@@ -198,7 +201,7 @@ test("a member that shares nothing keeps its channel when it is asked for a stre
   expect([a.disconnected, b.disconnected]).toEqual([[], []]);
 });
 
-test("a boot whose TLS knows no streams, as in the last release, is tried once and sent nothing", async () => {
+test("a boot of a release without streams is tried once and sent nothing", async () => {
   const [identity, old] = await Promise.all([createBootIdentity(), createBootIdentity()]);
   const heard: Promise<string>[] = [];
   const server = createTlsServer(tlsOptions(old), (socket) => heard.push(received(socket)));
