@@ -16,12 +16,12 @@ const missingIn = (present: readonly string[], promised: string): readonly strin
 
 const app = createApp({ ...fixture(), services });
 
-test("npm scripts, and a node's variables", () => {
+test("released npm scripts and node variables still exist", () => {
   expect(missingIn(Object.keys(manifest.scripts), offered.scripts)).toEqual([]);
   expect(missingIn(variableNames, offered.variables)).toEqual([]);
 });
 
-test("metrics", () => {
+test("released metrics still exist", () => {
   const metrics = createMetrics();
   const room = { underWay: () => 0, allowed: () => 0 };
   const calls = { writes: room, reads: room, watching: () => ({ calls: 0, watches: 0 }) };
@@ -32,17 +32,20 @@ test("metrics", () => {
   expect(missingIn(present, offered.metrics)).toEqual([]);
 });
 
-test.each(Object.entries(offered.exports))("exports of %s", async (name, promised) => {
-  const places: Readonly<Record<string, { readonly types: string; readonly default?: string }>> =
-    manifest.exports;
-  const { default: built = "" } = places[name] ?? {};
-  // The source, which may be newer than what was built.
-  const source = built.replace("./dist/", "./").replace(/\.js$/, ".ts");
-  const module = (await import(resolve(source))) as object;
-  expect(missingIn(Object.keys(module), promised)).toEqual([]);
-});
+test.each(Object.entries(offered.exports))(
+  "released exports of %s still exist",
+  async (name, promised) => {
+    const places: Readonly<Record<string, { readonly types: string; readonly default?: string }>> =
+      manifest.exports;
+    const { default: built = "" } = places[name] ?? {};
+    // The source, which may be newer than what was built.
+    const source = built.replace("./dist/", "./").replace(/\.js$/, ".ts");
+    const module = (await import(resolve(source))) as object;
+    expect(missingIn(Object.keys(module), promised)).toEqual([]);
+  },
+);
 
-test("commands, and their options", async () => {
+test("released commands and their options still exist", async () => {
   const present = new Map<string, readonly string[]>();
   for (const [name, row] of commands) {
     const command = (await row.options()).command();
@@ -84,7 +87,7 @@ function fieldsOf({ properties = {}, anyOf = [], oneOf = [], allOf = [] }: Schem
   return [...Object.keys(properties), ...[...anyOf, ...oneOf, ...allOf].flatMap(fieldsOf)];
 }
 
-test("routes, with their parameters and the fields of their bodies", async () => {
+test("released routes still exist, with their parameters and body fields", async () => {
   const { paths } = (await (await app.request("/openapi.json")).json()) as {
     readonly paths: Readonly<Record<string, Readonly<Record<string, Operation>>>>;
   };
@@ -109,7 +112,7 @@ function pathsIn(value: unknown, path = ""): string[] {
 }
 
 test.each(Object.entries(offered.answers))(
-  "fields in the answer to %s",
+  "released fields in the response to %s still exist",
   async (route, promised) => {
     const [method = "", path = ""] = route.split(" ");
     const query = path === "/attestation" ? `?nonce=${"ab".repeat(32)}` : "";

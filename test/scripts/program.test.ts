@@ -17,7 +17,7 @@ const run = (program: string, args: readonly string[], env = {}) => {
 const dstackCluster = (...args: readonly string[]) =>
   run(process.execPath, ["scripts/dstack-cluster.js", ...args]);
 
-test("every command explains itself by examples, which it understands itself", async () => {
+test("every command's help has examples that the command can parse", async () => {
   for (const [name, { options }] of commands) {
     const command = (await options()).command();
     let help = "";
@@ -40,7 +40,7 @@ test("every command explains itself by examples, which it understands itself", a
   }
 });
 
-test("without a command, or with one that there is not, it says which there are", () => {
+test("a missing or unknown command prints the list of commands", () => {
   expect(dstackCluster()).toMatchObject({ code: 2, output: expect.stringContaining("  verify ") });
   expect(dstackCluster("--help").code).toBe(0);
   expect(dstackCluster("help", "stop").output).toMatch(/^Usage: dstack-cluster stop /);
@@ -54,12 +54,12 @@ test("without a command, or with one that there is not, it says which there are"
   );
 });
 
-test("it tells its version, also to programs", () => {
+test("--version prints the version, also as JSON", () => {
   expect(dstackCluster("--version").output).toMatch(/^\d+\.\d+\.\d+\n$/);
   expect(JSON.parse(dstackCluster("--version", "--json").output)).toHaveProperty("version");
 });
 
-test("an option that npm kept to itself is not lost in silence", () => {
+test("an option that npm swallowed is reported", () => {
   const { code, output, complaint } = run("npm", ["start", "--nodes", "5", "--tls"]);
   expect(output).not.toContain("chain");
   expect(complaint).toContain(
@@ -94,7 +94,7 @@ test("a command ends when the program that launched it is killed", async () => {
   expect(await textOf(launcher.stderr)).toBe("");
 });
 
-test("without `npm ci`, npm scripts and npx say to run it", () => {
+test("npm scripts and npx ask for `npm ci` if it has not been run", () => {
   const clone = temporaryFolder();
   for (const file of ["package.json", ".npmrc", "scripts/dstack-cluster.js", "scripts/main.ts"]) {
     cpSync(file, join(clone, file));

@@ -6,7 +6,7 @@ import { begin, schedules } from "./explorer/schedules.ts";
 
 const explore = createExplorers();
 
-describe.concurrent("no order of a few more events breaks an invariant, where", () => {
+describe.concurrent("no ordering of a few more events breaks an invariant in this scenario", () => {
   test.each(Object.entries(schedules))("%s", async (_name, schedule) => {
     const { isBroken, isComplete, lines } = await explore({ schedule });
     expect(isBroken, lines.join("\n")).toBe(false);
@@ -14,7 +14,7 @@ describe.concurrent("no order of a few more events breaks an invariant, where", 
   });
 });
 
-describe.concurrent("the explorer finds what the protocol would lack without this rule", () => {
+describe.concurrent("the explorer finds a violation when this rule is removed", () => {
   test.each([
     ["a log counts only if it began on the contract", "a log was made up"],
     ["only promises count whose log began on the contract", "a log was made up"],
@@ -38,16 +38,16 @@ describe.concurrent("the explorer finds what the protocol would lack without thi
   });
 });
 
-describe("equal clusters are met once", () => {
+describe("state fingerprints", () => {
   const printAfter = (...moves: readonly string[]) =>
     fingerprintOf(begin({ moves: ["call A1 B1", ...moves], bounds: {} }), boundsOf({}));
 
-  test("whatever order they came about in", () => {
+  test("are equal for equal states reached in different orders", () => {
     expect(printAfter("write A1", "elect C")).toBe(printAfter("elect C", "write A1"));
     expect(printAfter("restart B", "restart C")).toBe(printAfter("restart C", "restart B"));
   });
 
-  test("and different ones are told apart", () => {
+  test("differ for different states", () => {
     const prints = [[], ["write A1"], ["elect C"], ["restart B"], ["restart C"], ["stall A1"]];
     expect(new Set(prints.map((moves) => printAfter(...moves))).size).toBe(prints.length);
   });

@@ -46,7 +46,7 @@ test("a restarted leader keeps its suffix until the promises prove valid", () =>
 });
 
 // A leader that did not know that a rejoin was committed refused to count the boot that did.
-test("a new leader counts a member that knows more than it does itself", () => {
+test("a new leader counts a member whose log is ahead of its own", () => {
   const stage = setStage(3);
   const restarted = stage.start(c, stage.crash(c));
   const holdsRejoin = () => stage.process(b).replica().membership.named.has(restarted.boot.bootKey);
@@ -62,7 +62,7 @@ test("a new leader counts a member that knows more than it does itself", () => {
 });
 
 // A cold start waited for a boot that had died, because a quorum was still connected.
-test("a cold start begins again when one of its boots ends", () => {
+test("a cold start restarts when one of its boots ends", () => {
   const stage = setStage(3);
   expect(stage.increment(a, 1)).toBe(1);
   const disks = [a, b, c].map((slot) => stage.crash(slot));
@@ -83,7 +83,7 @@ test("a cold start begins again when one of its boots ends", () => {
 });
 
 // A leader never gave up a term that only a lying endpoint had shown.
-test("a leader that a lie misled serves again once the lie ends", () => {
+test("a leader misled by a lying RPC endpoint serves again once the lie ends", () => {
   const stage = setStage(1);
   expect(stage.increment(a, 1)).toBe(1);
   const endpoint = stage.world.chain.endpoints[a];
@@ -98,7 +98,7 @@ test("a leader that a lie misled serves again once the lie ends", () => {
 });
 
 // In a cluster of two, a member whose clone asked to rejoin and died was taken for normal for good.
-test("a clone that asks to rejoin and dies does not stop a pair for good", () => {
+test("a clone that asks to rejoin and dies does not block a two-member cluster forever", () => {
   const stage = setStage(2);
   expect(stage.increment(a, 1)).toBe(1);
   const clone = stage.clone(b);
@@ -159,7 +159,7 @@ test("a member that lost its disk after a reorganisation can follow again", () =
 
 // The log of a third member had been compacted, and that member was not normal. Two normal members could not fetch
 // the log, and handed over to each other for ever.
-test("the member whose log cannot be fetched leads itself", () => {
+test("a member whose log cannot be fetched becomes the leader itself", () => {
   const stage = setStage(5, { snapshotEvery: 2, retainedEntries: 0 });
   const [d, e] = [3, 4];
   const mend = stage.part([c, d], [a, b, e]);

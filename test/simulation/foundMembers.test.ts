@@ -24,7 +24,7 @@ function restart(stage: Stage, sites: readonly number[]): void {
 }
 
 // It asked for a cold start for ever, which the contract refuses to a revoked leader.
-test("a revoked leader of members that restarted gives way", () => {
+test("a revoked leader is replaced after all members have restarted", () => {
   const stage = setStage(3);
   expect(stage.increment(a, 1)).toBe(1);
   stage.mine({ name: "revocation", call: revoke(memberAt(a)) });
@@ -35,7 +35,7 @@ test("a revoked leader of members that restarted gives way", () => {
 });
 
 // The member that was gone was taken for normal, so the one that had restarted could not rejoin.
-test("a majority goes on when one is gone and only one of the others restarted", () => {
+test("a majority keeps serving when one member is gone and only one of the others restarted", () => {
   const stage = setStage(3, { coldStart: "majority" });
   expect(stage.increment(a, 1)).toBe(1);
   stage.crash(c);
@@ -46,7 +46,7 @@ test("a majority goes on when one is gone and only one of the others restarted",
 });
 
 // Because of its own outdated log, it waited for members that had been removed and had ended since.
-test("a laggard that is to lead a cold start needs nobody who has left", () => {
+test("a lagging member that leads a cold start does not wait for members that have left", () => {
   const stage = setStage(5);
   const mend = stage.part([c], [a, b, d, e]);
   for (const site of [e, d]) letGo(stage, site);
@@ -60,7 +60,7 @@ test("a laggard that is to lead a cold start needs nobody who has left", () => {
 });
 
 // It could not know which others it needed, and asked for one cold start after another.
-test("a leader without a log leaves a cold start to who knows whom it needs", () => {
+test("a leader without a log leaves a cold start to a member that knows which members it needs", () => {
   const stage = setStage(3);
   expect(stage.increment(a, 1)).toBe(1);
   const mend = stage.part([c], [a, b]);
@@ -77,7 +77,7 @@ test("a leader without a log leaves a cold start to who knows whom it needs", ()
 });
 
 // It had refused the cold start because of an anchor that did not exist, and did not check again.
-test("a cold start that a lie about the anchor stopped goes on after it", () => {
+test("a cold start that a false anchor blocked resumes once the lie ends", () => {
   const stage = setStage(3);
   expect(stage.increment(a, 1)).toBe(1);
   const [endpoint] = stage.world.chain.endpoints;

@@ -18,15 +18,18 @@ test.each([20, 500, 2_000])(
 
 const drawn = [15, 16, 17, 10, 11, 12, 13, 14];
 
-test.each(drawn)("a majority serves whoever stays away, and however: draw %i", (seed) => {
-  const random = randomOf(seed);
-  const memberCount = random.pick([3, 4, 5, 6, 7]);
-  const blockMs = random.pick([20, 500, 2_000]);
-  const stage = setStage(memberCount, { seed, blockMs, confirmations: random.integer(1, 4) });
-  const minority = drawMinority(stage.world, random);
-  expect(minority).not.toEqual([]);
-  const bringBack = sendAway(stage.world, minority, random);
-  checkMajorityServes(stage.world, minority, 60);
-  bringBack();
-  stage.untilWell();
-});
+test.each(drawn)(
+  "a majority serves whichever minority is unreachable, and for whatever reason: draw %i",
+  (seed) => {
+    const random = randomOf(seed);
+    const memberCount = random.pick([3, 4, 5, 6, 7]);
+    const blockMs = random.pick([20, 500, 2_000]);
+    const stage = setStage(memberCount, { seed, blockMs, confirmations: random.integer(1, 4) });
+    const minority = drawMinority(stage.world, random);
+    expect(minority).not.toEqual([]);
+    const bringBack = sendAway(stage.world, minority, random);
+    checkMajorityServes(stage.world, minority, 60);
+    bringBack();
+    stage.untilWell();
+  },
+);

@@ -11,7 +11,7 @@ import { simulate } from "./simulate.ts";
 
 const runs = readRuns();
 
-describe.concurrent("without this rule an invariant breaks, as findings.tsv says", () => {
+describe.concurrent("an invariant breaks without this rule, as findings.tsv records", () => {
   const attempt = createAttempt();
   test.each(rules)("$section $name", async ({ name }) => {
     const known = runs.get(name) ?? null;
@@ -21,20 +21,23 @@ describe.concurrent("without this rule an invariant breaks, as findings.tsv says
   });
 });
 
-test("with every rule the same seeds break none", () => {
+test("the same seeds break no invariant with all rules in place", () => {
   const seeds = new Set([...runs.values()].filter((run) => typeof run === "number"));
   for (const seed of seeds) expect(simulate(drawScenario(seed)).violation, `${seed}`).toBeNull();
 });
 
-test.each(Object.entries(ruleSchedules))("with every rule: %s", (_name, schedule) => {
-  expect(play(schedule).violation).toBeNull();
-});
+test.each(Object.entries(ruleSchedules))(
+  "no invariant breaks with all rules in place: %s",
+  (_name, schedule) => {
+    expect(play(schedule).violation).toBeNull();
+  },
+);
 
 test("findings.tsv names the rules, in their order", () => {
   expect([...runs.keys()]).toEqual(rules.map(({ name }) => name));
 });
 
-describe("a rule that moved is noticed", () => {
+describe("a rule's edit must match the source", () => {
   test.each(rules)("$name", (each) => {
     for (const { file } of each.edits) {
       const folder = file.startsWith("contract/") ? "test/simulation" : "node/src/consensus";
@@ -46,7 +49,7 @@ describe("a rule that moved is noticed", () => {
   const edits = [{ file: "a.ts", find: "x > 0", replace: "true" }];
   const rule: Rule = { name: "x grows", section: "1", edits, threatens: "safety" };
 
-  test("once is right", () => {
+  test("an edit that matches exactly once is applied", () => {
     expect(without(rule, "a.ts", "if (x > 0) y();")).toBe("if (true) y();");
     expect(without(rule, "b.ts", "z();")).toBe("z();");
   });

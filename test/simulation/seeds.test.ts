@@ -20,7 +20,7 @@ test(`${seedCount} seeds of faults break no invariant, and the cluster recovers`
   console.log(describeTotals(totals));
 });
 
-test("equal seeds make equal runs, to the last event", () => {
+test("equal seeds give identical runs", () => {
   for (const seed of [3, 5, 8]) {
     const first = simulate(drawScenario(seed), true);
     expect(first.trace.length).toBeGreaterThan(100);

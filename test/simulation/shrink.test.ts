@@ -27,7 +27,7 @@ test("a scenario that does not fail is not shrunk", () => {
   expect(shrink(drawScenario(5), 1)).toBeNull();
 });
 
-test("the report names the seed, how to replay it, and how it came about", () => {
+test("the report has the seed, the replay command and the trace", () => {
   const report = reportFailure(withoutBlocks);
   expect(report).toMatch(/^seed 5: the cluster recovers/);
   expect(report).toContain("npx dstack-cluster sim --seed 5");

@@ -7,7 +7,7 @@ afterEach(() => {
   vi.restoreAllMocks();
 });
 
-test("without options there are three instances on sockets alone", () => {
+test("the default is three instances that listen only on sockets", () => {
   const commandLine = parseCommandLine([]);
   expect(commandLine).toMatchObject({
     instanceNames: ["node1", "node2", "node3"],
@@ -45,7 +45,7 @@ test("a PCCS may be served without any instance", () => {
   });
 });
 
-test("faults are of the quotes or of the collateral", () => {
+test("--fault options are split into quote faults and collateral faults", () => {
   const args = ["--fault", "debug", "--fault", "out-of-date", "--fault", "bad-signature"];
   expect(parseCommandLine([...args, "--pccs-port", "8081", "--fault-control"])).toMatchObject({
     faults: ["debug", "bad-signature"],
@@ -54,7 +54,7 @@ test("faults are of the quotes or of the collateral", () => {
   });
 });
 
-test("measurements follow from the image's name, and each can be given instead", () => {
+test("measurements are derived from the image's name, and each can be overridden", () => {
   const { image } = parseCommandLine([]);
   expect(image).toEqual(inventedImage("simulator"));
   const other = parseCommandLine(["--os-image", "dstack-0.5.8"]).image;

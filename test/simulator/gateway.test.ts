@@ -67,7 +67,7 @@ test("the gateway counts the connections of all ports together", async () => {
   expect(await echoes(dial(second))).toBe(false);
 });
 
-test("members whose channel the gateway ends connect again, each time", async () => {
+test("members reconnect each time the gateway closes their channel", async () => {
   const members = await Promise.all([startPeer(alice), startPeer(bob)]);
   const targets = members.map(({ address }) => Number(address.peerEndpoint.split(":")[1]));
   const ports = await startGateway(targets, { totalMs: 1_000 });

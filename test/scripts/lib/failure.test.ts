@@ -11,7 +11,7 @@ const failureOf = (act: () => unknown): unknown => {
   }
 };
 
-test("what the system says by codes, a person is told in words", () => {
+test("system error codes are translated into readable messages", () => {
   const file = import.meta.filename;
   expect(reasonOf(failureOf(() => readFileSync(join(file, "x"))))).toBe(
     `${join(file, "x")}: a part of that path is a file; expected a folder`,

@@ -5,13 +5,13 @@ import { identityOf, isRunning, signalVerified } from "../../../scripts/lib/iden
 import { temporaryFolder } from "../../support/folders.ts";
 import { program } from "./program.ts";
 
-test("a process that ended does not run, even before its pid is free again", async () => {
+test("an exited process is not running, even before its pid is released", async () => {
   const child = await run(program("", join(temporaryFolder(), "log")));
   await child.ended;
   expect(isRunning(child.identity)).toBe(false);
 });
 
-test("another process under a recorded pid is neither taken for it nor signalled", () => {
+test("a process that reuses a recorded pid is not mistaken for it or signalled", () => {
   const impostor = { pid: process.pid, bornAt: "another time" };
   expect(isRunning(impostor)).toBe(false);
   // If it sent the signal, this test's process would end here.

@@ -8,7 +8,7 @@ import { temporaryFolder } from "../../support/folders.ts";
 const entry = (level: string, msg: string, more = {}) =>
   JSON.stringify({ level, time: "2026-01-02T03:04:05.678Z", pid: 7, hostname: "h", ...more, msg });
 
-test("of a log in JSON the last warnings are shown as a person reads them", async () => {
+test("the last warnings of a JSON log are shown in readable form", async () => {
   const log = join(temporaryFolder(), "node.log");
   const lines = [
     entry("info", "starting"),
@@ -24,7 +24,7 @@ test("of a log in JSON the last warnings are shown as a person reads them", asyn
   expect(lastLines(join(log, "none"))).toEqual([]);
 });
 
-test("a path with a blank or a quotation mark is one word of a shell", () => {
+test("a path with a space or a quotation mark is quoted as one shell word", () => {
   expect(shellWord("/tmp/a-b_1.c")).toBe("/tmp/a-b_1.c");
   expect(shellWord("/tmp/my data")).toBe("'/tmp/my data'");
   expect(shellWord("it's")).toBe("'it'\\''s'");

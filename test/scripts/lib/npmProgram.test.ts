@@ -46,7 +46,7 @@ test("npm fetches a program once, in the version that the project is tested with
   expect(calls).toEqual([expect.stringContaining(`@${devDependencies["@foundry-rs/anvil"]}`)]);
 });
 
-test("where npm cannot fetch it, the error has npm's reason and the remedy", async () => {
+test("a failed npm download is reported with npm's reason and the remedy", async () => {
   npmDoes("printf 'npm error code E404\\nnpm error 404 Not Found\\n' >&2; exit 1");
   await expect(fetched()).rejects.toThrow(
     /anvil-x \S+ cannot be fetched \(404 Not Found\); install it yourself/,

@@ -38,7 +38,7 @@ test.each([
   lost,
   new RpcRefusal(-32_003, "transaction already imported", null),
   new RpcRefusal(-32_003, "nonce too low", null),
-])("a transaction that was taken counts as sent in spite of: $message", async (error) => {
+])("an accepted transaction counts as sent despite the error: $message", async (error) => {
   const failing = failingAfterSend(error);
   const account = accountOf(generatePrivateKey(), failing);
   const to = newAddress();
@@ -52,7 +52,7 @@ test.each([
   expect(await getBalance({ address: to })).toBe(3n);
 });
 
-test("a transaction that cannot be found is named, and one that is refused stays refused", async () => {
+test("a missing transaction is named in the error, and a rejected one stays rejected", async () => {
   const failing = (error: Error): Endpoint => ({
     name: "rpc 1",
     call: async (method) => (method.startsWith("eth_send") ? Promise.reject(error) : null),

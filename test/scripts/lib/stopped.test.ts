@@ -20,7 +20,7 @@ test.runIf(isKnown)("a process has stopped when all of its threads have", async 
   await expect.poll(() => isStopped(pid)).toBe(false);
 });
 
-test("nobody waits for a process that there is none of", async () => {
+test("waiting for a nonexistent process to stop returns at once", async () => {
   expect(isStopped(2 ** 30)).toBeNull();
   await stopped(2 ** 30);
 });

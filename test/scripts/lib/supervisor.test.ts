@@ -37,7 +37,7 @@ async function startAndWait(watched: Watched, source: string): Promise<void> {
   );
 }
 
-test("a part that ends by itself is reported with the end of its log", async () => {
+test("a service that exits by itself is reported with the end of its log", async () => {
   const watched = await supervise();
   await start(watched, "console.error('the disk is on fire'); process.exit(3)");
 
@@ -47,7 +47,7 @@ test("a part that ends by itself is reported with the end of its log", async () 
   expect(() => watched.supervisor.requireRunning("part")).toThrow("the disk is on fire");
 });
 
-test("how to start a part again is told once there is somebody to do it", async () => {
+test("the restart command of a service is suggested only once the cluster is up", async () => {
   const watched = await supervise({ isUp: false });
   const command = program("process.exit(3)", watched.log);
   const revival = "`heal`";
@@ -59,7 +59,7 @@ test("how to start a part again is told once there is somebody to do it", async 
   expect(requireRunning).toThrow("`heal` starts it again");
 });
 
-test("a part that was replaced is started again, but not for ever", async () => {
+test("a replaced service is restarted a limited number of times", async () => {
   const watched = await supervise();
   await start(watched, `process.exit(${restartCode})`);
 
@@ -69,7 +69,7 @@ test("a part that was replaced is started again, but not for ever", async () => 
   expect(restarts).toHaveLength(5);
 });
 
-test("a part that is stopped on purpose is not reported", async () => {
+test("a service that is stopped on purpose is not reported", async () => {
   const watched = await supervise();
   await startAndWait(watched, idle);
   const [process] = watched.supervisor.processes();
@@ -81,7 +81,7 @@ test("a part that is stopped on purpose is not reported", async () => {
   expect(process === undefined || isRunning(process)).toBe(false);
 });
 
-test("a part that is deaf to SIGTERM is killed once its grace is over", async () => {
+test("a service that ignores SIGTERM is killed after its grace period", async () => {
   const watched = await supervise();
   await startAndWait(watched, deaf);
   const startedMs = performance.now();
@@ -92,7 +92,7 @@ test("a part that is deaf to SIGTERM is killed once its grace is over", async ()
   expect(watched.supervisor.isRunning("part")).toBe(false);
 });
 
-test("a part that is suspended hears SIGTERM all the same", async () => {
+test("a suspended service still receives SIGTERM", async () => {
   const watched = await supervise();
   await startAndWait(watched, idle);
   watched.supervisor.signal("part", "SIGSTOP");

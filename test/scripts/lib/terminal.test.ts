@@ -6,7 +6,7 @@ import { expect, test } from "vitest";
 /** Exceptions: terminal.ts itself, and tools that print only their own text. */
 const free = /^(?:lib\/terminal|commands\/release\/strip|build\/.*)\.ts$/;
 
-test("the scripts show people nothing but by terminal.ts, where it cannot draw", () => {
+test("scripts print only through terminal.ts", () => {
   const writers = globSync("**/*.ts", { cwd: "scripts" })
     .filter((file) => !free.test(file))
     .filter((file) =>
@@ -17,7 +17,7 @@ test("the scripts show people nothing but by terminal.ts, where it cannot draw",
   expect(writers).toEqual([]);
 });
 
-test("a reader that goes away does not end a script before its time", async () => {
+test("a closed output pipe does not end a script early", async () => {
   const script = 'import { say } from "./scripts/lib/terminal.ts"; let left = 9;';
   const talk =
     "const talk = () => left-- > 0 ? (say('a'), setImmediate(talk)) : (process.exitCode = 7);";

@@ -31,28 +31,31 @@ function answering(...answers: unknown[]): Endpoint {
 const count = (rpc: Endpoint) => viemAt(rpc).readContract({ address, abi, functionName: "count" });
 
 test.each([overLimit, reverted, unreachable("no answer in 10 ms")])(
-  "the endpoint's own error comes back, without another try: $message",
+  "the endpoint's own error is thrown without a retry: $message",
   async (error) => {
     await expect(count(answering(error, hash))).rejects.toBe(error);
     await expect(viemAt(answering(error, "0x1")).getGasPrice()).rejects.toBe(error);
   },
 );
 
-test.each([null, "many", {}])("the answer %j is refused with the method's name", async (answer) => {
-  await expect(viemAt(answering(answer)).getGasPrice()).rejects.toThrow(
-    "rpc 1: the answer to eth_gasPrice cannot be read",
-  );
-  await expect(count(answering(answer))).rejects.toThrow("the answer to eth_call cannot be read");
-});
+test.each([null, "many", {}])(
+  "the response %j is rejected with the method's name",
+  async (answer) => {
+    await expect(viemAt(answering(answer)).getGasPrice()).rejects.toThrow(
+      "rpc 1: the answer to eth_gasPrice cannot be read",
+    );
+    await expect(count(answering(answer))).rejects.toThrow("the answer to eth_call cannot be read");
+  },
+);
 
-test("a contract that asks for a URL to be fetched has only refused", async () => {
+test("a contract's request for an off-chain lookup is treated as a revert", async () => {
   const args = [address, ["data:,0x00"], "0x", "0x00000000", "0x"] as const;
   const data = encodeErrorResult({ abi, errorName: "OffchainLookup", args });
   const refusal = Object.assign(new RpcRefusal(3, "execution reverted", data), { data });
   await expect(count(answering(refusal, hash))).rejects.toBe(refusal);
 });
 
-test("an endpoint over its limit is not taken for a contract that lacks a function", async () => {
+test("a rate-limit error is not mistaken for a missing contract function", async () => {
   expect(await hasVersion(answering(reverted), address)).toBe(false);
   expect(await hasVersion(answering("0x"), address)).toBe(false);
   await expect(hasVersion(answering(overLimit), address)).rejects.toBe(overLimit);
@@ -60,7 +63,7 @@ test("an endpoint over its limit is not taken for a contract that lacks a functi
   await expect(kmsReader(answering(overLimit), address).root()).rejects.toBe(overLimit);
 });
 
-test("a receipt is awaited beyond an endpoint's errors, until the time is over", async () => {
+test("a receipt is polled despite endpoint errors, until the timeout", async () => {
   const indexing = new RpcRefusal(-32_000, "transaction indexing is in progress", null);
   const rpc = answering(indexing, null, { status: "0x1", logs: [] });
   expect(await receiptOf(rpc, hash, 60_000)).toMatchObject({ status: "success" });

@@ -33,7 +33,7 @@ test("named members need no local cluster, and a healthy one comes first", async
   expect(await findMembers({ dataDir, cluster })).toEqual([healthy, unhealthy]);
 });
 
-test("without a cluster, the error names Compose only if it was looked for", async () => {
+test("the error for a missing cluster mentions Compose only if Compose was searched", async () => {
   const dataDir = temporaryFolder();
   await expect(findLocalCluster({ dataDir })).rejects.toThrow(/start .* makes one$/);
   await expect(findLocalCluster({ dataDir, allowsCompose: true })).rejects.toThrow(

@@ -11,14 +11,14 @@ import {
 } from "../../../scripts/target/layout.ts";
 import { temporaryFolder } from "../../support/folders.ts";
 
-test("sockets lie in the data directory where their paths are short enough", async () => {
+test("sockets are placed in the data directory if their paths are short enough", async () => {
   const dataDir = temporaryFolder();
   const socketDir = await makeSocketDir(layoutOf(dataDir));
   expect(socketDir).toBe(join(dataDir, "sockets"));
   expect(statSync(socketDir).mode & 0o777).toBe(0o700);
 });
 
-test("sockets of a deep data directory lie elsewhere, and are removed from there", async () => {
+test("sockets of a deeply nested data directory are placed elsewhere, and removed from there", async () => {
   const dataDir = join(temporaryFolder(), "deep".repeat(30));
   const socketDir = await makeSocketDir(layoutOf(dataDir));
   for (const path of [guestSocket(socketDir, "node99"), controlSocket(socketDir)]) {
@@ -30,7 +30,7 @@ test("sockets of a deep data directory lie elsewhere, and are removed from there
   expect(existsSync(socketDir)).toBe(false);
 });
 
-test("no other folder is taken for one of sockets", async () => {
+test("socket clean-up removes no other folder", async () => {
   const dataDir = temporaryFolder();
   const near = join(dataDir, "sockets");
   await mkdir(near);

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { findBasePort } from "../../../scripts/target/ports.ts";
 
-test("who looks for ports at the same time gets others", async () => {
+test("concurrent searches for free ports return different ports", async () => {
   const found = await Promise.all(Array.from({ length: 6 }, () => findBasePort(3)));
   expect(new Set(found).size).toBe(found.length);
 });

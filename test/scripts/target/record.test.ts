@@ -39,7 +39,7 @@ test("the first release's record of a cluster is read", () => {
   expect(readRecord(written(first))).toEqual({ ...JSON.parse(first), tls: false });
 });
 
-test("one of another format is refused, and says how to go on", () => {
+test("a record of another format is rejected with advice", () => {
   const path = written(first.replace('"format": 2', '"format": 3'));
   expect(() => readRecord(path)).toThrow(`${path} is of format 3`);
 });

@@ -26,7 +26,7 @@ test("a seed gives the same run, whichever seeds its process has run before", as
   expect(alone).toEqual(second);
 });
 
-describe("the simulation finds the fault when this rule is taken out", () => {
+describe("the simulation finds a violation when this rule is removed", () => {
   test.each(fixes)("$name", async ({ name, protects }) => {
     const isFound = ({ violation }: Run) => violation?.invariant === protects;
     const runs = await runSeeds({

@@ -50,8 +50,8 @@ function byteStrings(content: Buffer): readonly Buffer[] {
   return fields;
 }
 
-describe("a leaf", () => {
-  test("asked for nothing has an empty name, no purpose, and ten years", async () => {
+describe("a leaf certificate", () => {
+  test("has an empty name, no purpose and ten years of validity by default", async () => {
     const leaf = await leafFor({});
     expect(leaf.subject).toBe("CN=");
     expect(leaf.notBefore).toEqual(new Date("1975-01-01T00:00:00Z"));
@@ -70,12 +70,12 @@ describe("a leaf", () => {
     expect(extension(leaf, 4)?.toString()).toBe("app:custom");
   });
 
-  test("takes its subject as it is written", async () => {
+  test("keeps its subject verbatim", async () => {
     const leaf = await leafFor({ subject: "#30 , O=Grüße" });
     expect(leaf.subjectName.getField("CN")).toEqual(["#30 , O=Grüße"]);
   });
 
-  test("has host names and addresses apart, and its purposes", async () => {
+  test("lists host names and addresses separately, and has the requested purposes", async () => {
     const { certificate_chain } = await tlsKey(await running(), {
       alt_names: ["a.example", "10.0.0.1", "::1"],
       usage_server_auth: true,
@@ -89,15 +89,15 @@ describe("a leaf", () => {
     expect(leaf.ca).toBe(false);
   });
 
-  test("has the order of a real one when it carries all", async () => {
+  test("orders its extensions as a real certificate does", async () => {
     const leaf = await leafFor({ usage_ra_tls: true, with_app_info: true });
     const own = leaf.extensions.map(({ type }) => type.replace("1.3.6.1.4.1.62397.1", ""));
     expect(own.filter((type) => type.startsWith("."))).toEqual([".3", ".9", ".4", ".8"]);
   });
 });
 
-describe("a leaf of dstack", () => {
-  test("attested binds its key by the report data of a quote", async () => {
+describe("a dstack leaf certificate", () => {
+  test("binds its key through a quote's report data if it is attested", async () => {
     const leaf = await leafFor({ usage_ra_tls: true });
     const attestation = decodeAttestation(extension(leaf, 8) ?? new Uint8Array());
     const spki = Buffer.from(leaf.publicKey.rawData);
@@ -110,7 +110,7 @@ describe("a leaf of dstack", () => {
     );
   });
 
-  test("attested has a quote that verifies, and a log that explains its register 3", async () => {
+  test("has a valid quote and an event log that replays to register 3 if it is attested", async () => {
     const simulator = await attested();
     const { certificate_chain } = await tlsKey(simulator, { usage_ra_tls: true });
     const leaf = new X509Certificate(certificate_chain[0]);
@@ -121,7 +121,7 @@ describe("a leaf of dstack", () => {
     expect(Buffer.from(replayRegister(measured, 3))).toEqual(Buffer.from(quote.subarray(520, 568)));
   });
 
-  test("with app info lists what Info tells, and the system's measurement", async () => {
+  test("lists the fields of Info and the system's measurement if app info is requested", async () => {
     const simulator = await running();
     const { certificate_chain } = await tlsKey(simulator, { with_app_info: true });
     const info = new Map(Object.entries((await call(simulator.socket, "/Info")).body as object));
@@ -142,7 +142,7 @@ describe("a leaf of dstack", () => {
     expect((await tlsKey(simulator, {})).key).not.toBe((await tlsKey(simulator, {})).key);
   });
 
-  test("and its chain are accepted by TLS under the root alone", async () => {
+  test("is accepted by TLS with only the root trusted", async () => {
     const { key, certificate_chain } = await tlsKey(await running(), {
       alt_names: ["localhost"],
       usage_server_auth: true,

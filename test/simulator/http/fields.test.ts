@@ -5,8 +5,8 @@ import { type Fields, jsonFields, queryFields } from "../../../simulator/src/htt
 const json = (value: unknown): Fields => jsonFields(Buffer.from(JSON.stringify(value)));
 const query = (text: string): Fields => queryFields(new URLSearchParams(text));
 
-describe("JSON", () => {
-  test("leaves defaults where a field is missing", () => {
+describe("the JSON field reader", () => {
+  test("uses defaults for missing fields", () => {
     for (const fields of [json({}), jsonFields(new Uint8Array())]) {
       expect(fields.text("a")).toBe("");
       expect(fields.flag("a")).toBe(false);
@@ -16,7 +16,7 @@ describe("JSON", () => {
     }
   });
 
-  test("may say null for an optional field alone", () => {
+  test("accepts null only for an optional field", () => {
     expect(json({ a: null }).seconds("a")).toBeUndefined();
     expect(() => json({ a: null }).text("a")).toThrow("expected a string, got null");
     expect(() => json({ a: null }).flag("a")).toThrow("expected a boolean, got null");
@@ -56,7 +56,7 @@ describe("hex", () => {
     expect(() => json({ a: text }).bytes("a")).toThrow("invalid value for a: expected hex");
   });
 
-  test("of any bytes is read back", () => {
+  test("round-trips any bytes", () => {
     fc.assert(
       fc.property(fc.uint8Array(), (bytes) => {
         const text = Buffer.from(bytes).toString("hex");
@@ -76,7 +76,7 @@ describe("a query", () => {
     expect(fields.text("text")).toBe("x y");
   });
 
-  test("is refused where a value is of another type", () => {
+  test("is rejected if a value has the wrong type", () => {
     expect(() => query("a=yes").flag("a")).toThrow("expected a boolean");
     expect(() => query("a=-1").seconds("a")).toThrow("expected a whole number of seconds");
     expect(() => query("a=x").texts("a")).toThrow("expected an array of strings");

@@ -17,8 +17,8 @@ function split(message: string): { head: string; body: string } {
   return { head: message.slice(0, end), body: message.slice(end + 4) };
 }
 
-describe("an answer", () => {
-  test("states its length, is one piece, and ends the connection", async () => {
+describe("a response", () => {
+  test("has a Content-Length, is not chunked, and closes the connection", async () => {
     const { socket } = await running();
     const { head, body } = split(await exchange(socket, post("/Version", "{}")));
 
@@ -36,7 +36,7 @@ describe("an answer", () => {
     );
   });
 
-  test("is ASCII, whatever the compose file says", async () => {
+  test("is ASCII, whatever the compose file contains", async () => {
     const name = "Grüße 🚀 \u007f";
     const { socket } = await running({ appCompose: Buffer.from(JSON.stringify({ name })) });
     const { text, body } = await call(socket, "/Info");
@@ -52,7 +52,7 @@ describe("an answer", () => {
   });
 });
 
-describe("a refusal", () => {
+describe("an error response", () => {
   test("has status 400 and a pretty-printed error", async () => {
     const { socket } = await running();
     const { status, text } = await call(socket, "/GetKey", { algorithm: "rsa" });
@@ -66,7 +66,7 @@ describe("a refusal", () => {
     ["/GpuInfo", "GpuInfo"],
     ["/constructor", "constructor"],
     ["/get%4Bey", "getKey"],
-  ])("of %s names the method that is not there", async (path, name) => {
+  ])("for %s names the unknown method", async (path, name) => {
     const { socket } = await running();
     const { status, body } = await call(socket, path);
     expect({ status, body }).toEqual({
@@ -75,14 +75,14 @@ describe("a refusal", () => {
     });
   });
 
-  test("of a body over 10 MiB comes after the body was read", async () => {
+  test("for a body over 10 MiB is sent after the body was read", async () => {
     const { socket } = await running();
     const reply = await send(socket, "POST", "/GetKey", Buffer.alloc(10 * 1024 * 1024 + 1, 32));
     expect(reply.status).toBe(400);
     expect(reply.body).toEqual({ error: "payload too large" });
   });
 
-  test("is given for bytes that are no HTTP, and the next client is served", async () => {
+  test("is sent for bytes that are not HTTP, and the next client is served", async () => {
     const { socket } = await running();
     const { head, body } = split(await exchange(socket, "\x16\x03\x01 nonsense\r\n\r\n"));
 
@@ -107,14 +107,14 @@ describe("a path without a service", () => {
     },
   );
 
-  test("is what every verb but GET and POST finds", async () => {
+  test("is assumed for every method other than GET and POST", async () => {
     const { socket } = await running();
     expect((await send(socket, "PUT", "/Version")).status).toBe(404);
   });
 });
 
 describe("a request", () => {
-  test("without a body has every default", async () => {
+  test("without a body uses all defaults", async () => {
     const { socket } = await running();
     const empty = await send(socket, "POST", "/GetKey");
     const spelled = await call(socket, "/GetKey", { path: "", purpose: "", algorithm: "" });
@@ -134,7 +134,7 @@ describe("a request", () => {
     expect(got.body).toEqual(posted.body);
   });
 
-  test("whose length counts characters is cut short and refused", async () => {
+  test("whose length counts characters instead of bytes is truncated and rejected", async () => {
     const { socket } = await running();
     const body = JSON.stringify({ path: "ü" });
     const message = split(await exchange(socket, post("/GetKey", body, body.length)));
@@ -143,7 +143,7 @@ describe("a request", () => {
     expect(JSON.parse(message.body).error).toContain("invalid request body");
   });
 
-  test("followed by surplus bytes gets its answer", async () => {
+  test("followed by surplus bytes gets its response", async () => {
     const { socket } = await running();
     const { head, body } = split(await exchange(socket, `${post("/Version", "{}")}"}surplus\r\n`));
     expect(head).toMatch(/^HTTP\/1\.1 200/);

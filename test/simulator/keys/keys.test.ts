@@ -19,7 +19,7 @@ const kms = developmentKms(seed);
 const keys = issueAppKeys(kms, appId);
 
 describe("the development root", () => {
-  test("follows from the seed", () => {
+  test("is derived from the seed", () => {
     expect(bytesToHex(kms.rootKey)).toBe(
       "6b920f00dc91a6f4ca4dc6abfd749da8c8f92867b761487891ca0277934451ea",
     );
@@ -48,7 +48,7 @@ describe("the development root", () => {
     );
   });
 
-  test("issues other keys to another app", () => {
+  test("issues different keys to a different app", () => {
     expect(issueAppKeys(kms, new Uint8Array(20)).appKey).not.toEqual(keys.appKey);
   });
 });
@@ -56,7 +56,7 @@ describe("the development root", () => {
 describe("a derived key", () => {
   const wallet = deriveKey(keys, "wallet/0", "secp256k1");
 
-  test("follows from app key and path", () => {
+  test("is derived from the app key and the path", () => {
     expect(bytesToHex(wallet.secret)).toBe(
       "f4227b6e94db6e9e5e15a57486175c4a78185b656624f3806bc44d61bc2ac43e",
     );

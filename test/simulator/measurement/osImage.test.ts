@@ -37,13 +37,13 @@ describe("a boot log", () => {
     expect(() => parseBootLog(JSON.stringify([wrong]))).toThrow(message);
   });
 
-  test("that is no array is refused", () => {
+  test("that is not an array is rejected", () => {
     expect(() => parseBootLog("{}")).toThrow("expected an array of events");
   });
 });
 
 describe("an image", () => {
-  test("without another name is always this one", () => {
+  test("has fixed measurements under the default name", () => {
     const { osImageHash, mrtd } = inventedImage("simulator");
     // Computed with Python's hashlib.
     expect(bytesToHex(osImageHash)).toBe(
@@ -55,7 +55,7 @@ describe("an image", () => {
     );
   });
 
-  test("decides what quote, log, Info and configuration say alike", async () => {
+  test("gives the quote, the log, Info and the configuration the same measurements", async () => {
     const folder = temporaryFolder();
     const [bootLog, mrtd, hash] = [join(folder, "log.json"), "ab".repeat(48), "cd".repeat(32)];
     await writeFile(bootLog, JSON.stringify([entry, { ...entry, imr: 0 }]));
@@ -86,7 +86,7 @@ describe("an image", () => {
     expect(measured?.event_payload).toBe(hash);
   });
 
-  test("with a boot log that is refused is no start", () => {
+  test("with an invalid boot log prevents the start", () => {
     vi.spyOn(process.stderr, "write").mockReturnValue(true);
     const args = ["--boot-log", import.meta.filename];
     expect(() => parseCommandLine(args)).toThrow("Expected a file with the events of registers");

@@ -59,7 +59,7 @@ describe("the legacy agent refuses", () => {
 describe("verification", () => {
   const data = "00ff";
 
-  test("takes both forms of a public key, and no signature with high s", async () => {
+  test("accepts both forms of a public key, and rejects a signature with high s", async () => {
     const { socket } = await running();
     const signed = await call(socket, "/Sign", { algorithm: "secp256k1", data });
     const signature = secp256k1.Signature.fromCompact(field(signed, "signature"));
@@ -93,7 +93,7 @@ describe("verification", () => {
   );
 });
 
-describe("an agent of", () => {
+describe("an agent of version", () => {
   test("0.5.5 has no Version, Sign, Verify, Attest or ed25519, and gives full logs", async () => {
     const { socket } = await running({ agentVersion: agentVersion("0.5.5") });
     for (const name of ["Version", "Sign", "Verify", "Attest"]) {
@@ -105,14 +105,14 @@ describe("an agent of", () => {
     expect(log.at(-1).digest).toHaveLength(96);
   });
 
-  test("0.5.6 signs, but does not tell its version", async () => {
+  test("0.5.6 signs, but does not report its version", async () => {
     const { socket } = await running({ agentVersion: agentVersion("0.5.6") });
     expect((await call(socket, "/Sign", { algorithm: "k256" })).status).toBe(200);
     expect((await call(socket, "/Version")).status).toBe(400);
     expect((await call(socket, "/Info")).body).not.toHaveProperty("cloud_vendor");
   });
 
-  test("0.5.8 leaves the run-time digests out of a quote's log unless told otherwise", async () => {
+  test("0.5.8 omits the run-time digests from a quote's log by default", async () => {
     const lastDigest = async (eventLog: "real" | "full"): Promise<string> => {
       const { socket } = await running({ eventLog });
       return JSON.parse(field(await call(socket, "/GetQuote"), "event_log")).at(-1).digest;

@@ -28,7 +28,7 @@ describe("TdxQuote", () => {
     );
   });
 
-  test("takes sha512 where no hash is named, and data of any length", async () => {
+  test("defaults to sha512, and accepts data of any length", async () => {
     const { tappdSocket } = await running();
     const data = Buffer.alloc(1000, 1);
     const request = { report_data: data.toString("hex") };
@@ -39,7 +39,7 @@ describe("TdxQuote", () => {
   });
 });
 
-test("a raw quote is over 64 bytes as they are", async () => {
+test("a raw quote covers 64 bytes unchanged", async () => {
   const { tappdSocket } = await running();
   const request = { report_data: "ab".repeat(64) };
   for (const [path, extra] of [
@@ -59,7 +59,7 @@ test("a service name may be repeated or left out", async () => {
   expect(replies.map(({ status }) => status)).toEqual([200, 200, 200]);
 });
 
-test("keys of secp256k1 and P-256 at one path have the bytes of the guest's key", async () => {
+test("secp256k1 and P-256 keys at one path have the same bytes as the guest agent's key", async () => {
   const { socket, tappdSocket } = await running();
   const request = { path: "wallet/0", purpose: "wallet" };
   const key = await call(socket, "/GetKey", request);
@@ -80,7 +80,7 @@ test("a random seed gives another key each time", async () => {
   expect(await derive()).not.toBe(await derive());
 });
 
-test("the legacy information is the guest's", async () => {
+test("the legacy Info equals the guest agent's", async () => {
   const { socket, tappdSocket } = await running();
   const legacy = await call(tappdSocket, "/prpc/Tappd.Info");
   expect(legacy.body).toEqual((await call(socket, "/Info")).body);

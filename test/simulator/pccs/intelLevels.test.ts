@@ -39,10 +39,13 @@ test.each([
     "B0C06F000000",
     "9d8e6036083b2833a51fde031ba908b056c752af42bb65506f48d72f96ff2b5693ee31ebe93cfde9777de6e4b96b119e5a1c6fd40fc42f16641cf37fa2d583b7",
   ],
-] as const)("Intel signed the TCB info that these levels of %s make up", (fmspc, signature) => {
-  expect(signer.verify(new X509Certificate(intelRoot).publicKey)).toBe(true);
-  const model = { fmspc: fmspc.toLowerCase(), pceId: "0000" };
-  const text = Buffer.from(tcbInfoText(model, intelLevels[fmspc]));
-  const key = { key: signer.publicKey, dsaEncoding: "ieee-p1363" as const };
-  expect(verify("sha256", text, key, Buffer.from(signature, "hex"))).toBe(true);
-});
+] as const)(
+  "the TCB info built from the levels of %s matches Intel's signature",
+  (fmspc, signature) => {
+    expect(signer.verify(new X509Certificate(intelRoot).publicKey)).toBe(true);
+    const model = { fmspc: fmspc.toLowerCase(), pceId: "0000" };
+    const text = Buffer.from(tcbInfoText(model, intelLevels[fmspc]));
+    const key = { key: signer.publicKey, dsaEncoding: "ieee-p1363" as const };
+    expect(verify("sha256", text, key, Buffer.from(signature, "hex"))).toBe(true);
+  },
+);

@@ -76,7 +76,7 @@ describe("the revocation list", () => {
     expect(new X509Crl(pem).rawData).toEqual((await crlOf(simulator, "platform")).rawData);
   });
 
-  test("of the platform authority revokes the device on purpose, that of processors never", async () => {
+  test("of the platform authority revokes the device under that fault, and the processor list stays empty", async () => {
     const simulator = await attested({ collateralFaults: ["pck-revoked"] });
     const [entry, ...others] = (await crlOf(simulator, "platform")).entries;
     expect(entry?.serialNumber).toBe(pckSerial);
@@ -121,7 +121,7 @@ describe("a platform", () => {
   test.each([
     ["out-of-date", "OutOfDate"],
     ["pck-revoked", "UpToDate"],
-  ] as const)("of which the collateral is %s has the status %s", async (fault, status) => {
+  ] as const)("with %s collateral has the status %s", async (fault, status) => {
     const simulator = await attested({ collateralFaults: [fault] });
     expect(await statusOf(simulator, await quoteOf(simulator))).toBe(status);
   });
@@ -131,12 +131,12 @@ describe("a platform", () => {
     ["expired-collateral", "TCBInfo expired"],
     ["not-found", "Failed to fetch PCK CRL: 404"],
     ["unavailable", "Failed to fetch PCK CRL: 503"],
-  ] as const)("of which the collateral is %s is refused", async (fault, reason) => {
+  ] as const)("with %s collateral is rejected", async (fault, reason) => {
     const simulator = await attested({ collateralFaults: [fault] });
     await expect(statusOf(simulator, await quoteOf(simulator))).rejects.toThrow(reason);
   });
 
-  test("whose certificate is revoked is refused by who asks for the right list", async () => {
+  test("with a revoked certificate is rejected by a verifier that fetches the right list", async () => {
     const simulator = await attested({ collateralFaults: ["pck-revoked"] });
     const quote = await quoteOf(simulator);
     // The standard client always requests the revocation list for processors, whichever authority issued the
@@ -147,7 +147,7 @@ describe("a platform", () => {
     expect(() => verdict(rootOf(simulator), quote, complete)).toThrow("Certificate is revoked");
   });
 
-  test("that lacks updates lacks those of an advisory", async () => {
+  test("that is out of date lists the advisory that it lacks", async () => {
     const simulator = await attested({ collateralFaults: ["out-of-date"] });
     const { tcbInfo } = JSON.parse(await (await ask(simulator, tcbPath)).text());
     expect(tcbInfo.tcbLevels).toMatchObject([
@@ -172,14 +172,14 @@ describe("the PCCS refuses", () => {
     expect(await response.text()).toContain(reason);
   });
 
-  test("what is no GET", async () => {
+  test("requests other than GET", async () => {
     const response = await ask(await attested(), tcbPath, { method: "POST" });
     expect(response.status).toBe(405);
   });
 });
 
-describe("the switch of faults", () => {
-  test("turns them on and off while the PCCS serves", async () => {
+describe("the fault control endpoint", () => {
+  test("turns faults on and off while the PCCS serves", async () => {
     const simulator = await attested();
     const statuses: number[] = [];
     for (const faults of [[], ["unavailable"], ["not-found"], []] satisfies CollateralFault[][]) {
@@ -189,7 +189,7 @@ describe("the switch of faults", () => {
     expect(statuses).toEqual([200, 503, 404, 200]);
   });
 
-  test("tells what is wrong now, also while nothing else is served", async () => {
+  test("lists the active faults, even while the PCCS is unavailable", async () => {
     const simulator = await attested({ collateralFaults: ["unavailable"] });
     expect(await (await ask(simulator, "/faults")).json()).toEqual(["unavailable"]);
   });
@@ -202,7 +202,7 @@ describe("the switch of faults", () => {
     expect(await (await ask(simulator, "/faults")).json()).toEqual(["out-of-date"]);
   });
 
-  test("is not there unless it was asked for", async () => {
+  test("is disabled by default", async () => {
     const pccs = { host: "127.0.0.1", port: await freePort(), isControlled: false };
     const { identity } = await running({ pccs });
     expect((await fetch(`${identity.pccs}/faults`)).status).toBe(404);
@@ -220,7 +220,7 @@ describe("the switch of faults", () => {
     ["1127.0.0.1", false],
     ["fe80::1", false],
     ["", false],
-  ])("takes requests from %j: %j", (address, taken) => {
+  ])("accepts requests from %j: %j", (address, taken) => {
     expect(isLoopback(address)).toBe(taken);
   });
 });

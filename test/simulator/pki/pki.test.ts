@@ -27,12 +27,12 @@ describe("the root", () => {
     expect(sha256((await createPki(seed, "default")).root.der)).toBe(digest);
   });
 
-  test("is the same whichever device is below it", async () => {
+  test("is the same for every device", async () => {
     const [one, two] = [await createPki(defaultSeed, "one"), await createPki(defaultSeed, "two")];
     expect(one.root).toEqual(two.root);
   });
 
-  test("and all below it are the same in another process", async () => {
+  test("and its whole chain are the same in another process", async () => {
     const module = join(import.meta.dirname, "../../../simulator/src/pki/pki.ts");
     const program = [
       `const { createPki } = await import(${JSON.stringify(module)});`,
@@ -45,7 +45,7 @@ describe("the root", () => {
 });
 
 describe("the chain", () => {
-  test("leads from the device by the platform authority to the root", async () => {
+  test("leads from the device through the platform authority to the root", async () => {
     const [pck, authority, root] = chainOf(await createPki(defaultSeed, "default"));
 
     expect(pck.checkIssued(authority) && pck.verify(authority.publicKey)).toBe(true);
@@ -63,7 +63,7 @@ describe("the chain", () => {
     ]);
   });
 
-  test("has names that no certificate of Intel's has", async () => {
+  test("has names that cannot be mistaken for Intel's", async () => {
     const names = chainOf(await createPki(defaultSeed, "default")).map(({ subject }) => subject);
     expect(names.join()).not.toMatch(/intel/i);
     for (const name of names) expect(name).toContain("(proves nothing)");
@@ -71,7 +71,7 @@ describe("the chain", () => {
 });
 
 describe("a device", () => {
-  test("has the id that is the hash of its PPID", async () => {
+  test("has the hash of its PPID as its id", async () => {
     const { device } = await createPki(defaultSeed, "default");
     expect(bytesToHex(device.ppid)).toBe("663165d551a1c79818d443af8328c707");
     expect(bytesToHex(device.deviceId)).toBe(

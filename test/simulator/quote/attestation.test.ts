@@ -16,7 +16,7 @@ const event = fc.record({
   payload: fc.uint8Array({ maxLength: 300 }),
 } as const);
 
-test("an attestation is read back as it was written", () => {
+test("an attestation survives a round trip", () => {
   const attestation = fc.record({
     quote: fc.uint8Array({ maxLength: 20_000, size: "max" }),
     events: fc.array(event),

@@ -54,7 +54,7 @@ describe("a quote", () => {
     expect(bytes.subarray(28, 48).toString("latin1")).toBe("dstack-simulator\0\0\0\0");
   });
 
-  test("is not of a debuggable domain", async () => {
+  test("does not mark its trust domain as debuggable", async () => {
     expect((await quoted()).subarray(168, 176).toString("hex")).toBe("0000001000000000");
   });
 
@@ -107,7 +107,7 @@ describe("a quote", () => {
 });
 
 describe("instances of one app", () => {
-  test("differ in id and register 3, and in nothing that the image decides", async () => {
+  test("differ in id and register 3, but not in the image's measurements", async () => {
     const [one, two] = [await instance("node1"), await instance("node2")];
     const [first, second] = [tdReport(one, reportData), tdReport(two, reportData)];
 
@@ -118,7 +118,7 @@ describe("instances of one app", () => {
     expect(one.app.keys).toEqual(two.app.keys);
   });
 
-  test("have ids that follow from seed and app id", async () => {
+  test("have ids that are derived from the seed and the app id", async () => {
     const { instanceId } = await instance("node1");
     // Computed with Python's hmac and hashlib.
     expect(Buffer.from(instanceId).toString("hex")).toBe(
@@ -127,7 +127,7 @@ describe("instances of one app", () => {
     expect(instanceIdOf(new Uint8Array(20), new Uint8Array(20))).toHaveLength(20);
   });
 
-  test("have no id where the compose file asks for none", async () => {
+  test("have no id if the compose file disables it", async () => {
     const appCompose = Buffer.from('{"no_instance_id": true}');
     const app = await createApp(settings({ appCompose }));
     const anonymous = await createInstance(app, "node1");

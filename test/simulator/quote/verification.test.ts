@@ -19,7 +19,7 @@ const foreignChain = "Failed to verify certificate chain - intermediate signatur
 const hello = Buffer.from("hello".padEnd(64, "\0"));
 
 describe("a quote", () => {
-  test("is accepted under the simulator's root, with what was asked in it", async () => {
+  test("is accepted under the simulator's root, and holds the requested report data", async () => {
     const simulator = await attested();
     const quote = await quoteOf(simulator);
     const collateral = await getCollateral(simulator.pccs, quote);
@@ -53,7 +53,7 @@ describe("a quote", () => {
     ["the enclave's report", 770 + 64, "Signature is invalid for qe_report in quote"],
     ["the signature of that report", 1154, "Signature is invalid for qe_report in quote"],
     ["the authentication data", 1220, "QE report hash mismatch"],
-  ])("with another bit in %s is refused", async (_part, offset, reason) => {
+  ])("with a flipped bit in %s is rejected", async (_part, offset, reason) => {
     const simulator = await attested();
     const quote = await quoteOf(simulator);
     const collateral = await getCollateral(simulator.pccs, quote);
@@ -71,7 +71,7 @@ describe("a quote", () => {
     expect(elsewhere.identity.deviceId).not.toBe(simulator.identity.deviceId);
   });
 
-  test("inside an attestation is as good as one alone", async () => {
+  test("inside an attestation verifies like a bare one", async () => {
     const simulator = await attested();
     const { attestation } = await new DstackClient(simulator.socket).attest("hello");
     const { quote, reportData } = decodeAttestation(Buffer.from(attestation, "hex"));
@@ -81,8 +81,8 @@ describe("a quote", () => {
   });
 });
 
-describe("on purpose", () => {
-  test("wrong report data is signed in place of that which was asked for", async () => {
+describe("with an injected fault", () => {
+  test("wrong report data is signed instead of the requested data", async () => {
     const simulator = await attested({ faults: ["wrong-report-data"] });
     const answer = await new DstackClient(simulator.socket).getQuote(hello);
     const quote = Buffer.from(answer.quote, "hex");
@@ -98,7 +98,7 @@ describe("on purpose", () => {
     await expect(statusOf(simulator, quote)).rejects.toThrow("Debug mode is enabled");
   });
 
-  test("the first quote is replayed, by each instance its own", async () => {
+  test("each instance replays its own first quote", async () => {
     const simulator = await attested({
       faults: ["replayed-quote"],
       instanceNames: ["node1", "node2"],
@@ -115,7 +115,7 @@ describe("on purpose", () => {
     expect(await statusOf(simulator, quote)).toBe("UpToDate");
   });
 
-  test("a quote is signed below a root that nobody was told of", async () => {
+  test("a quote is signed under an unknown root", async () => {
     const simulator = await attested({ faults: ["foreign-root"] });
     const quote = await quoteOf(simulator);
     await expect(statusOf(simulator, quote)).rejects.toThrow(foreignChain);
@@ -127,7 +127,7 @@ describe("on purpose", () => {
     await expect(statusOf(simulator, quote)).rejects.toThrow("signature is invalid");
   });
 
-  test("faults come together", async () => {
+  test("several faults can be combined", async () => {
     const simulator = await attested({ faults: ["wrong-report-data", "bad-signature"] });
     const quote = await quoteOf(simulator);
     expect(quote.subarray(568, 632)).not.toEqual(hello);
@@ -141,14 +141,14 @@ describe("an event log", () => {
     expect(replayed(log)).toBe(quote.subarray(520, 568).toString("hex"));
   });
 
-  test("lies on purpose, and then does not", async () => {
+  test("does not replay to register 3 with the fault wrong-event-log", async () => {
     const simulator = await attested({ faults: ["wrong-event-log"] });
     const { log, quote } = await logged(simulator);
     expect(await statusOf(simulator, quote)).toBe("UpToDate");
     expect(replayed(log)).not.toBe(quote.subarray(520, 568).toString("hex"));
   });
 
-  test("lies in its payload alone: the digests that the form `full` keeps still replay", async () => {
+  test("is falsified only in its payload, so the digests of the form `full` still replay", async () => {
     const simulator = await attested({ faults: ["wrong-event-log"], eventLog: "full" });
     const answer = await new DstackClient(simulator.socket).getQuote("hello");
     const quote = Buffer.from(answer.quote, "hex");

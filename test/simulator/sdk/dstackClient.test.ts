@@ -19,7 +19,7 @@ describe.each(transports)("the published client over %s", (transport) => {
     expect(await (await client()).version()).toMatchObject({ version: "0.5.8" });
   });
 
-  test("is told within its 500 ms that the agent is there", async () => {
+  test("finds the agent reachable within its 500 ms", async () => {
     expect(await (await client()).isReachable()).toBe(true);
   });
 
@@ -58,7 +58,7 @@ describe.each(transports)("the published client over %s", (transport) => {
     expect(attestation.slice(0, 4)).toBe("0000");
   });
 
-  test("gets information that hangs together", async () => {
+  test("gets consistent information", async () => {
     const info = await (await client()).info();
 
     expect(info.app_id).toBe(appId.toString("hex"));
@@ -125,7 +125,7 @@ describe.each(transports)("the published client over %s", (transport) => {
     expect(answer.asUint8Array()).toHaveLength(138);
   });
 
-  test("throws the agent's own words when a quote is refused", async () => {
+  test("throws the agent's own error when a quote is rejected", async () => {
     const agent = await client();
     await expect(agent.sign("rsa", "x")).rejects.toThrow(TypeError);
     expect(await agent.verify("rsa", "x", "x", "x")).toMatchObject({
@@ -154,7 +154,7 @@ describe.each(transports)("the published client over %s", (transport) => {
     expect(report_data).toBe("68656c6c6f".padEnd(128, "0"));
   });
 
-  test("gets a TLS key for nothing but a server, unless it asks for more", async () => {
+  test("gets a TLS key only for server authentication by default", async () => {
     const { key, certificate_chain, asUint8Array } = await (await client()).getTlsKey();
     const leaf = new X509Certificate(certificate_chain[0] ?? "");
 
@@ -178,7 +178,7 @@ describe.each(transports)("the published client over %s", (transport) => {
   });
 });
 
-test("the clients have no methods but those that are driven here", () => {
+test("the clients have no methods other than those tested here", () => {
   const methodsOf = (prototype: object): string[] => Object.getOwnPropertyNames(prototype).sort();
   expect(methodsOf(DstackClient.prototype)).toEqual([
     "attest",

@@ -11,7 +11,7 @@ beforeEach(() => {
 describe.each(transports)("the legacy client over %s", (transport) => {
   const client = async (): Promise<TappdClient> => (await tappdClient(transport)).client;
 
-  test("is told that the agent is there", async () => {
+  test("finds the agent reachable", async () => {
     expect(await (await client()).isReachable()).toBe(true);
   });
 
@@ -35,7 +35,7 @@ describe.each(transports)("the legacy client over %s", (transport) => {
     expect(quote.slice(1136, 1264)).toBe(Buffer.from("hello").toString("hex").padStart(128, "0"));
   });
 
-  test("throws the agent's own words when a quote is refused", async () => {
+  test("throws the agent's own error when a quote is rejected", async () => {
     const unknown = "md5" as "sha256";
     await expect((await client()).tdxQuote("x", unknown)).rejects.toThrow("invalid hash algorithm");
   });

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { parseDescribed } from "../../../../scripts/target/docker/descriptions.ts";
 
-test("a container is described by what it was made from, beside its state", () => {
+test("a container's description has its configuration and its state", () => {
   const inspected = {
     Id: "a1",
     Name: "/p-node1-1",
@@ -51,11 +51,11 @@ const bare = {
   NetworkSettings: { Networks: {} },
 };
 
-test("a container without a command or an environment of its own has none", () => {
+test("a container without a command or environment is described with empty ones", () => {
   expect(parseDescribed(JSON.stringify([bare]))).toMatchObject([{ status: "exited", command: [] }]);
 });
 
-test("a container in another one's network has that holder's addresses", () => {
+test("a container that shares another container's network has that container's addresses", () => {
   const NetworkSettings = { Networks: { p_mesh: { IPAddress: "172.16.0.2" } } };
   const machine = { ...bare, Id: "m1", Name: "/p-machine1-1", NetworkSettings };
   const node = { ...bare, HostConfig: { NetworkMode: "container:m1" } };

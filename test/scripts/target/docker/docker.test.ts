@@ -3,7 +3,7 @@ import { parseContainers } from "../../../../scripts/lab/containers/project.ts";
 import { docker, failureOf } from "../../../../scripts/target/docker/docker.ts";
 import { parseInspected } from "../../../../scripts/target/docker/inspect.ts";
 
-test("a failure names the command and says what docker said last", () => {
+test("a failure names the command and includes Docker's last output", () => {
   const stderr = `${"pulling\n".repeat(50)}\nno such service: node7\n`;
   const failure = failureOf(["compose", "kill", "node7"], stderr, "exit code 1");
   expect(failure).toMatch(/^docker compose kill node7 failed: pulling\n/);
@@ -11,16 +11,16 @@ test("a failure names the command and says what docker said last", () => {
   expect(failure.endsWith("no such service: node7")).toBe(true);
 });
 
-test("a command that failed without a word is told by its end", () => {
+test("a failure without output is reported with its signal", () => {
   expect(failureOf(["ps"], "\n", "SIGKILL")).toBe("docker ps failed: SIGKILL");
 });
 
-test("without docker, it says so", async () => {
+test("a missing Docker installation is reported", async () => {
   const nowhere = docker(["ps"], { env: { PATH: "/nonexistent" } });
   await expect(nowhere).rejects.toThrow("cannot run docker ps: docker is not installed");
 });
 
-test("each service is known by its first container", () => {
+test("each service maps to its first container", () => {
   const containers = parseContainers("node2 p-node2-1\nnode1 p-node1-2\nnode1 p-node1-1\n\n");
   expect([...containers]).toEqual([
     ["node2", "p-node2-1"],
@@ -28,7 +28,7 @@ test("each service is known by its first container", () => {
   ]);
 });
 
-test("a container's state tells its networks, those of a stopped one as well", () => {
+test("a container's state lists its networks, even if it is stopped", () => {
   const inspected = {
     Name: "/p-node1-1",
     State: { Status: "exited", ExitCode: 137, Running: false },

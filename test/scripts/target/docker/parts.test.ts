@@ -25,7 +25,7 @@ const clone = container("node2", {
 const foundation = [container("chain"), container("simulator"), container("set-up")];
 const whole = [...foundation, container("node10"), container("node2"), container("node1"), clone];
 
-test("nodes are known by their services, clones by being beside them", () => {
+test("nodes are identified by their services, and clones are listed separately", () => {
   const parts = partsAmong(whole, "p");
   expect(parts.nodes.map(({ number }) => number)).toEqual([1, 2, 10]);
   expect(parts.clones.map(({ name, number }) => [name, number])).toEqual([["p-node2-clone", 2]]);
@@ -33,18 +33,18 @@ test("nodes are known by their services, clones by being beside them", () => {
   expect(meshName(nodeIn(parts, 2))).toBe("node2.mesh");
 });
 
-test("a project that is no cluster says what it lacks", () => {
+test("a project that is not a cluster is rejected with the name of the missing service", () => {
   expect(() => partsAmong([], "p")).toThrow("the compose project p has no container of chain");
   expect(() => partsAmong([container("chain")], "p")).toThrow("no container of simulator");
 });
 
-test("a node that is not there is named, with those that are", () => {
+test("an unknown node is rejected with the list of existing nodes", () => {
   expect(() => nodeIn(partsAmong(whole, "p"), 3)).toThrow(
     "node3 is unknown; expected one of node1, node2, node10",
   );
 });
 
-test("a container that only inherits compose's labels from its image is no node", () => {
+test("a container that only inherits Compose labels from its image is not a node", () => {
   const guard = { ...container("node1"), name: "agitated", labels: { [labels.service]: "node1" } };
   expect(partsAmong([guard, ...whole], "p").nodes).toEqual(partsAmong(whole, "p").nodes);
 });
