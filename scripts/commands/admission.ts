@@ -4,9 +4,9 @@ import { join } from "node:path";
 import { type Command, Option } from "commander";
 import { makeFolder } from "../../node/src/folder.ts";
 import { EnclaveError } from "../../node/src/tee/keyProof.ts";
-import { admit } from "../lib/admit.ts";
 import { address, dataDirOption, folder, httpUrl } from "../lib/arguments.ts";
 import { exitCodes, newCommand, type Result } from "../lib/command.ts";
+import { admit } from "../target/admit.ts";
 import { guestSocket, layoutOf } from "../target/layout.ts";
 import { readRecord } from "../target/record.ts";
 

@@ -3,9 +3,9 @@ import { type Command, Option } from "commander";
 import { z } from "zod";
 import { address, dataDirOption, httpUrl, withSigner } from "../lib/arguments.ts";
 import { exitCodes, newCommand, type Result, UsageError } from "../lib/command.ts";
-import { post } from "../lib/post.ts";
 import { openTextSigner, type SignerOptions } from "../operations/deploy/signer.ts";
 import { findChain } from "../target/find.ts";
+import { post } from "../target/post.ts";
 
 type Parsed = Omit<SignerOptions, "calldata"> & {
   readonly rpc?: string;

@@ -2,12 +2,12 @@
 import { z } from "zod";
 import { compileCacheEnvironment } from "../lib/compileCache.ts";
 import { reasonOf } from "../lib/failure.ts";
-import { get } from "../lib/get.ts";
 import { readJson } from "../lib/readJson.ts";
 import type { Service } from "../lib/supervisor.ts";
 import { nodeName, nodeUrl, rpcUrlOf, type ServedBy } from "../target/addresses.ts";
 import { attestationRoot, guestSocket, type Layout } from "../target/layout.ts";
 import { host, nodePortsOf, pccsPortOf } from "../target/ports.ts";
+import { get } from "../target/request.ts";
 import type { Programs } from "./programs.ts";
 
 export type NodeOptions = ServedBy & {

@@ -9,10 +9,10 @@ import type { Endpoint } from "../../node/src/chain/endpoints/rpc.ts";
 import { defaultDataDir } from "../lib/arguments.ts";
 import { UsageError } from "../lib/command.ts";
 import { ChangeError } from "../lib/failure.ts";
-import { orderByHealth } from "../lib/health.ts";
 import { patientEndpoint } from "../lib/patientEndpoint.ts";
 import { complain } from "../lib/terminal.ts";
 import { belongsTo, type ComposeCluster, type LocalCluster } from "./cluster.ts";
+import { orderByHealth } from "./health.ts";
 import { type MemberOptions, namedMembers } from "./options.ts";
 import { openProcessCluster } from "./processes.ts";
 

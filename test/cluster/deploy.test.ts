@@ -7,9 +7,9 @@ import { appendFile, mkdtemp, readdir, readFile, rm, stat } from "node:fs/promis
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { get } from "../../scripts/lib/get.ts";
 import { recordPlaceholderRelease } from "../../scripts/operations/deploy/rehearse.ts";
 import { composeHashOf } from "../../scripts/operations/release/composeHash.ts";
+import { get } from "../../scripts/target/request.ts";
 import { type Anvil, startAnvil } from "../support/anvil.ts";
 import { attempt } from "../support/commandLine.ts";
 import { deployKms, type Kms } from "../support/kms.ts";

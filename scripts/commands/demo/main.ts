@@ -7,7 +7,6 @@ import * as Value from "ox/Value";
 import { rpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { exitCodes, type Result } from "../../lib/command.ts";
 import { elapsed } from "../../lib/elapsed.ts";
-import { get } from "../../lib/get.ts";
 import { keyIn } from "../../lib/key.ts";
 import { say } from "../../lib/terminal.ts";
 import type { Cluster } from "../../local/clusterType.ts";
@@ -21,6 +20,7 @@ import { ownerOf } from "../../operations/worker/folders.ts";
 import { wasmProgram } from "../../operations/worker/wasm.ts";
 import { work } from "../../operations/worker/worker.ts";
 import { findBasePort } from "../../target/ports.ts";
+import { get } from "../../target/request.ts";
 import { command, type DemoOptions } from "./cli.ts";
 
 const module = fileURLToPath(new URL("./words.wasm", import.meta.url));

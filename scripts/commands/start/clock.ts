@@ -3,7 +3,7 @@
  * a job has not ended, because the chain keeps each of them.
  */
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
-import { get } from "../../lib/get.ts";
+import { get } from "../../target/request.ts";
 
 type Nodes = { readonly nodes: readonly { readonly url: string }[] };
 

@@ -3,9 +3,9 @@ import { deploymentBookAbi } from "../../../node/src/chain/abi/deploymentBook.ab
 import { rpcEndpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { findDevelopmentBook } from "../../contracts/deploymentBook.ts";
 import { findDevelopmentGovernance, readGovernanceAddresses } from "../../contracts/governance.ts";
-import { type Answer, get, put } from "../../lib/get.ts";
 import { becomes } from "../../lib/wait.ts";
 import { bookSource, sourceOf, sources } from "../../operations/governance/sources.ts";
+import { type Answer, get, put } from "../../target/request.ts";
 
 export type DevelopmentChain = {
   readonly rpcUrl: string;

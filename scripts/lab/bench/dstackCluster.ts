@@ -3,7 +3,6 @@
  * cluster.
  */
 import { z } from "zod";
-import { get } from "../../lib/get.ts";
 import { complain } from "../../lib/terminal.ts";
 import { becomes } from "../../lib/wait.ts";
 import type { Cluster, ClusterNode } from "../../local/clusterType.ts";
@@ -13,6 +12,7 @@ import { nodeName } from "../../target/addresses.ts";
 import { layoutOf } from "../../target/layout.ts";
 import { findBasePort, firstNumbers, host, nodePortsOf } from "../../target/ports.ts";
 import { readRecord } from "../../target/record.ts";
+import { get } from "../../target/request.ts";
 import { createClientRequests } from "./gateway.ts";
 import { openPeerNetwork, type PeerNetwork } from "./recovery/network.ts";
 import type { GrowingSubject } from "./subject.ts";

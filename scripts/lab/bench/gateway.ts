@@ -1,6 +1,6 @@
 /** etcd's JSON gateway, for single calls: a write, and a read that shows how far a member has caught up. */
 import { z } from "zod";
-import { post } from "../../lib/get.ts";
+import { post } from "../../target/request.ts";
 import type { Target } from "./subject.ts";
 
 /** JSON has 64-bit numbers as strings. */

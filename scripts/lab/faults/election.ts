@@ -2,10 +2,10 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { z } from "zod";
 import { elapsed } from "../../lib/elapsed.ts";
-import { get } from "../../lib/get.ts";
 import { readJson } from "../../lib/readJson.ts";
 import { becomes } from "../../lib/wait.ts";
 import { nodeName } from "../../target/addresses.ts";
+import { get } from "../../target/request.ts";
 import { leaderIn, type Observation, observeNode } from "../observation.ts";
 
 export type ElectionStep = {

@@ -1,6 +1,6 @@
 /** Reads over HTTP what nodes report of themselves and each other, for changes of members. */
 import { z } from "zod";
-import { get } from "../../lib/get.ts";
+import { get } from "../../target/request.ts";
 
 const defaultTimeoutMs = 1_000;
 

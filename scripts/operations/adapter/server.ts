@@ -19,8 +19,8 @@ import { answerProblem, RequestError } from "../../../node/src/http/message/prob
 import { inBothCases } from "../../../node/src/http/routes/snakeCaseAnswers.ts";
 import { finish } from "../../../node/src/store/steps.ts";
 import { UsageError } from "../../lib/command.ts";
-import { createFailover, type Failover, MemberError } from "../../lib/failover.ts";
 import { reasonOf } from "../../lib/failure.ts";
+import { createFailover, type Failover, MemberError } from "../../target/failover.ts";
 import { type Fields, refuse } from "./fields.ts";
 import { isLegacyPath, toLegacyResponse } from "./legacyResponses.ts";
 import type { Program } from "./program.ts";

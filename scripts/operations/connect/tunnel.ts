@@ -10,10 +10,10 @@ import { createServer, type Server, type Socket } from "node:net";
 import { setTimeout as pause } from "node:timers/promises";
 import { answerTo, bodyOf } from "../../../node/src/runtime/calls/answerTo.ts";
 import { reasonOf } from "../../lib/failure.ts";
-import { healthMsMax, readHealth } from "../../lib/health.ts";
-import { OtherKeyError, speakTo } from "../../lib/speakTo.ts";
 import { complain } from "../../lib/terminal.ts";
+import { healthMsMax, readHealth } from "../../target/health.ts";
 import { host } from "../../target/ports.ts";
+import { OtherKeyError, speakTo } from "../../target/tls.ts";
 import type { Identity } from "./identity.ts";
 import { createRotation } from "./rotation.ts";
 

@@ -3,7 +3,7 @@ import type { Config } from "../../../node/src/config/config.ts";
 import { findWorkloadHost } from "../../../node/src/services/deployments/member/findWorkloadHost.ts";
 import { guestAgent } from "../../../node/src/tee/own/agent.ts";
 import { reasonOf } from "../../lib/failure.ts";
-import { get } from "../../lib/get.ts";
+import { get } from "../../target/request.ts";
 import type { Address } from "../deploy/deployment.ts";
 import { type Diagnosis, doubtful, ill, well } from "./diagnosis.ts";
 

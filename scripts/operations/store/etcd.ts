@@ -6,8 +6,8 @@ import { request as requestSecure, Agent as SecureAgent } from "node:https";
 import { type ConnectionOptions, connect } from "node:tls";
 import { answerTo, bodyOf } from "../../../node/src/runtime/calls/answerTo.ts";
 import { readPem } from "../../../node/src/textFile.ts";
-import { createFailover, MemberError, UnknownOutcomeError } from "../../lib/failover.ts";
 import { reasonOf } from "../../lib/failure.ts";
+import { createFailover, MemberError, UnknownOutcomeError } from "../../target/failover.ts";
 
 export type Member = {
   readonly url: string;

@@ -2,7 +2,7 @@
  * Restores saved keys. A key that has the saved value already is skipped, so a restore that broke off can simply be
  * repeated.
  */
-import { UnknownOutcomeError } from "../../lib/failover.ts";
+import { UnknownOutcomeError } from "../../target/failover.ts";
 import type { Etcd } from "./etcd.ts";
 import type { Saved, SavedKeys } from "./file.ts";
 

@@ -1,6 +1,6 @@
 /** Checks whether a member's answers came directly from its enclave, or passed somebody who could change them. */
 import { noTlsKey } from "../../../node/src/runtime/attestation.ts";
-import type { TlsPeer } from "../../lib/get.ts";
+import type { TlsPeer } from "../../target/request.ts";
 import { type Finding, failed, ok, skipped } from "./finding.ts";
 
 /**

@@ -2,7 +2,7 @@
 import { z } from "zod";
 import { collateralSchema } from "../../../node/src/tee/collateral/collateral.ts";
 import { reasonOf } from "../../lib/failure.ts";
-import { type Answer, get, type TlsPeer } from "../../lib/get.ts";
+import { type Answer, get, type TlsPeer } from "../../target/request.ts";
 
 /** An answer of the expected shape, or why there is none. */
 export type Fetched<Value> =

@@ -4,9 +4,14 @@ import { isPassing, problemIn } from "../../../node/client/problem.ts";
 import { signUpload } from "../../../node/src/services/content/uploaders.ts";
 import { addressOf, type Signer, signCall } from "../../../node/src/services/signed.ts";
 import type { Domain } from "../../../node/src/services/typedCall.ts";
-import { createFailover, type Failover, MemberError, NoMemberError } from "../../lib/failover.ts";
 import { reasonOf } from "../../lib/failure.ts";
-import { get } from "../../lib/get.ts";
+import {
+  createFailover,
+  type Failover,
+  MemberError,
+  NoMemberError,
+} from "../../target/failover.ts";
+import { get } from "../../target/request.ts";
 
 /** `contract`: the cluster's membership contract. */
 export type Market = Domain & {

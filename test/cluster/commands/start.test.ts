@@ -1,10 +1,10 @@
 import { spawn } from "node:child_process";
 import { rm, writeFile } from "node:fs/promises";
 import { expect, test } from "vitest";
-import { get } from "../../../scripts/lib/get.ts";
 import { identityOf } from "../../../scripts/lib/identity.ts";
 import { becomes } from "../../../scripts/lib/wait.ts";
 import { layoutOf } from "../../../scripts/target/layout.ts";
+import { get } from "../../../scripts/target/request.ts";
 import {
   freePlace,
   increment,

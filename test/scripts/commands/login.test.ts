@@ -5,7 +5,7 @@ import { expect, test } from "vitest";
 import { loginMessage } from "../../../node/src/http/auth/login.ts";
 import { createTlsIdentity } from "../../../node/src/transport/identity.ts";
 import { main } from "../../../scripts/commands/login.ts";
-import { post } from "../../../scripts/lib/post.ts";
+import { post } from "../../../scripts/target/post.ts";
 import { listenLocally, portOf } from "../../support/servers.ts";
 
 const address = `0x${"17".repeat(20)}`;

@@ -6,9 +6,9 @@
 import { setTimeout as pause } from "node:timers/promises";
 import { z } from "zod";
 import { printable } from "../../node/src/runtime/lib/printable.ts";
-import { reasonOf } from "./failure.ts";
-import { type Answer, get } from "./get.ts";
-import { readJson } from "./readJson.ts";
+import { reasonOf } from "../lib/failure.ts";
+import { readJson } from "../lib/readJson.ts";
+import { type Answer, get } from "./request.ts";
 
 /** Time for a member to answer `GET /health`. */
 export const healthMsMax = 3_000;

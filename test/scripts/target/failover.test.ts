@@ -5,8 +5,8 @@ import {
   MemberError,
   NoMemberError,
   UnknownOutcomeError,
-} from "../../../scripts/lib/failover.ts";
-import { checkHealth, orderByHealth } from "../../../scripts/lib/health.ts";
+} from "../../../scripts/target/failover.ts";
+import { checkHealth, orderByHealth } from "../../../scripts/target/health.ts";
 import { serveHttp } from "../../support/servers.ts";
 
 const healthy = () => serveHttp((_request, response) => response.end("{}"));

@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test, vi } from "vitest";
-import { post } from "../../../scripts/lib/post.ts";
+import { post } from "../../../scripts/target/post.ts";
 import { serveHttp } from "../../support/servers.ts";
 
 test("a member that accepts the connection and never answers is named in the error", async () => {

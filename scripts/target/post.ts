@@ -3,7 +3,7 @@ import { request as requestTo } from "node:http";
 import type { SecureContext } from "node:tls";
 import { answerTo, bodyOf } from "../../node/src/runtime/calls/answerTo.ts";
 import { printable } from "../../node/src/runtime/lib/printable.ts";
-import { speakTo, type Whom } from "./speakTo.ts";
+import { speakTo, type Whom } from "./tls.ts";
 
 const answerBytesMax = 1_048_576;
 const answerMsMax = 30_000;

@@ -2,7 +2,7 @@
 import { hash } from "node:crypto";
 import { once } from "node:events";
 import { connect, type SecureContext, type TLSSocket } from "node:tls";
-import { reasonOf } from "./failure.ts";
+import { reasonOf } from "../lib/failure.ts";
 
 /** Accepts any node: the data is of no use to anybody else. */
 export const anybody = "anybody";

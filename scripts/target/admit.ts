@@ -3,7 +3,7 @@ import { generateKeyPairSync } from "node:crypto";
 import { z } from "zod";
 import { proveWorkload } from "../../node/src/tee/workload.ts";
 import { post } from "./post.ts";
-import { anybody } from "./speakTo.ts";
+import { anybody } from "./tls.ts";
 
 export type AdmissionRequest = {
   /** The guest agent; undefined: dstack's own. */
