@@ -5,7 +5,7 @@ import { address, dataDirOption, httpUrl, withSigner } from "../lib/arguments.ts
 import { exitCodes, newCommand, type Result, UsageError } from "../lib/command.ts";
 import { openTextSigner, type SignerOptions } from "../operations/deploy/signer.ts";
 import { findChain } from "../target/find.ts";
-import { post } from "../target/post.ts";
+import { postPinned } from "../target/request.ts";
 
 type Parsed = Omit<SignerOptions, "calldata"> & {
   readonly rpc?: string;
@@ -48,10 +48,10 @@ export async function main(args: readonly string[]): Promise<Result> {
   const url = new URL("/login", login.processedArgs[0] as string);
   const signer = await openTextSigner({ ...wallet, calldata: false }, rpc);
   if (signer === null) throw new UsageError("expected --account, or another way to sign");
-  const { message } = offered.parse(await post(url, { address: signer.address }, pin));
+  const { message } = offered.parse(await postPinned(url, { address: signer.address }, { pin }));
   expectOwn(message, url, contract);
   const signature = await signer.sign(message);
-  const { token } = accepted.parse(await post(url, { message, signature }, pin));
+  const { token } = accepted.parse(await postPinned(url, { message, signature }, { pin }));
   return { exitCode: exitCodes.done, document: { token, user: signer.address }, text: token };
 }
 

@@ -2,8 +2,8 @@
 import { generateKeyPairSync } from "node:crypto";
 import { z } from "zod";
 import { proveWorkload } from "../../node/src/tee/workload.ts";
-import { post } from "./post.ts";
-import { anybody } from "./tls.ts";
+import { postPinned } from "./request.ts";
+import { anyKey } from "./tls.ts";
 
 export type AdmissionRequest = {
   /** The guest agent; undefined: dstack's own. */
@@ -34,13 +34,13 @@ export async function admit(
   { agent, contract, user }: AdmissionRequest,
 ): Promise<Admitted> {
   const url = new URL("/admission", node);
-  const { nonce, ...cluster } = offered.parse(await post(url, {}, anybody));
+  const { nonce, ...cluster } = offered.parse(await postPinned(url, {}, { pin: anyKey }));
   if (contract !== undefined && contract !== cluster.contract) {
     throw new Error(`${url.origin} belongs to the cluster of ${cluster.contract}, not ${contract}`);
   }
   const { publicKey, privateKey } = generateKeyPairSync("ec", { namedCurve: "P-256" });
   const der = publicKey.export({ type: "spki", format: "der" }).toString("hex");
   const proof = await proveWorkload(agent, cluster, { publicKey: der, nonce });
-  const answer = accepted.parse(await post(url, { ...proof, user }, anybody));
+  const answer = accepted.parse(await postPinned(url, { ...proof, user }, { pin: anyKey }));
   return { ...answer, key: privateKey.export({ type: "pkcs8", format: "pem" }).toString() };
 }

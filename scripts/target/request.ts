@@ -1,10 +1,12 @@
-/** Sends HTTP requests to a node, and tells which key answered. */
+/** Requests to a single node whose responses are small enough to read whole. */
 import type { X509Certificate } from "node:crypto";
-import { hash } from "node:crypto";
-import { type IncomingMessage, request as requestPlain } from "node:http";
-import { Agent, request as requestSecure } from "node:https";
+import type { IncomingMessage } from "node:http";
 import { TLSSocket } from "node:tls";
-import { answerTo } from "../../node/src/runtime/calls/answerTo.ts";
+import { bodyOf } from "../../node/src/runtime/calls/answerTo.ts";
+import { printable } from "../../node/src/runtime/lib/printable.ts";
+import { reasonOf } from "../lib/failure.ts";
+import { anyKey, hashKey, pinAdvice, readPeerCertificate, type TlsOptions } from "./tls.ts";
+import { createTransport, type HttpRequest } from "./transport.ts";
 
 export type Answer = {
   readonly status: number;
@@ -21,74 +23,91 @@ export type TlsPeer = {
   readonly isVouchedFor: boolean;
 };
 
-const answerBytesMax = 8 * 1_048_576;
+/** The whole response did not arrive in time. */
+export class ResponseTimeoutError extends Error {
+  override readonly name = "ResponseTimeoutError";
+}
 
-/** A node's own certificate has no authority behind it. Each connection shows its key anew. */
-const agent = new Agent({ rejectUnauthorized: false, maxCachedSessions: 0 });
+const responseBytesMax = 8 * 1_048_576;
+const pinnedMsMax = 30_000;
+const unpinned = { pin: anyKey };
 
 /**
- * Follows no redirection, and refuses no certificate: the caller decides how far to trust an
- * answer.
+ * By default it accepts every certificate, and the caller decides how far to trust the response's `peer`.
  *
- * @throws Error if there is no answer in time, or it is longer than any node gives
+ * @throws ResponseTimeoutError; OtherKeyError; Error if the node is unreachable, or the response is too long
  */
-export function get(url: URL | string, timeoutMs: number): Promise<Answer> {
-  return ask(url, { method: "GET" }, timeoutMs);
+export function get(
+  url: URL | string,
+  timeoutMs: number,
+  tls: TlsOptions = unpinned,
+): Promise<Answer> {
+  return sendAndRead(new URL(url), {}, timeoutMs, tls);
 }
 
 /** Like `get`, but sends a body as JSON. */
 export function put(url: URL | string, body: object, timeoutMs: number): Promise<Answer> {
-  return ask(url, { method: "PUT", headers: asJson, body: JSON.stringify(body) }, timeoutMs);
+  return sendAndRead(new URL(url), jsonRequest("PUT", body), timeoutMs, unpinned);
 }
 
 export function post(url: URL | string, body: object, timeoutMs: number): Promise<Answer> {
-  return ask(url, { method: "POST", headers: asJson, body: JSON.stringify(body) }, timeoutMs);
+  return sendAndRead(new URL(url), jsonRequest("POST", body), timeoutMs, unpinned);
 }
 
-const asJson = { "content-type": "application/json" };
+/**
+ * Posts data that no host in between may see. The node has to prove its key first.
+ *
+ * @returns the JSON document in the response
+ * @throws Error that names the node, if it is unreachable, has another key, or refuses
+ */
+export async function postPinned(url: URL, body: object, tls: TlsOptions): Promise<unknown> {
+  const { status, text } = await sendAndRead(
+    url,
+    jsonRequest("POST", body),
+    pinnedMsMax,
+    tls,
+  ).catch((cause: unknown) => {
+    throw new Error(`${url.origin}: ${reasonOf(cause)}${pinAdvice(cause)}`, { cause });
+  });
+  if (status === 200) return JSON.parse(text);
+  throw new Error(`${url.origin} answered ${status}: ${printable(readErrorDetail(text))}`);
+}
 
-type Asking = {
-  readonly method: string;
-  readonly headers?: Readonly<Record<string, string>>;
-  readonly body?: string;
-};
+function jsonRequest(method: string, body: object): HttpRequest {
+  return { method, headers: { "content-type": "application/json" }, body: JSON.stringify(body) };
+}
 
-async function ask(
-  url: URL | string,
-  { body, ...asking }: Asking,
+async function sendAndRead(
+  url: URL,
+  request: HttpRequest,
   timeoutMs: number,
+  tls: TlsOptions,
 ): Promise<Answer> {
   const signal = AbortSignal.timeout(timeoutMs);
   try {
-    const isSecure = new URL(url).protocol === "https:";
-    const options = { ...asking, signal };
-    const request = isSecure
-      ? requestSecure(url, { ...options, agent })
-      : requestPlain(url, options);
-    request.end(body);
-    const response = await answerTo(request);
-    const peer = peerOf(response);
-    return { status: response.statusCode ?? 0, text: await textOf(response), peer };
+    const response = await createTransport(tls).send(url, { ...request, signal });
+    const peer = readPeer(response);
+    const text = (await bodyOf(response, responseBytesMax)).toString("utf8");
+    return { status: response.statusCode ?? 0, text, peer };
   } catch (error) {
-    throw signal.aborted ? new Error(`no answer in ${timeoutMs} ms`) : error;
+    throw signal.aborted ? new ResponseTimeoutError(`no answer in ${timeoutMs} ms`) : error;
   }
 }
 
-function peerOf({ socket }: IncomingMessage): TlsPeer | null {
+function readPeer({ socket }: IncomingMessage): TlsPeer | null {
   if (!(socket instanceof TLSSocket)) return null;
-  const certificate = socket.getPeerX509Certificate();
+  const certificate = readPeerCertificate(socket);
   if (certificate === undefined) throw new Error("it shows no certificate");
-  const key = hash("sha256", certificate.publicKey.export({ type: "spki", format: "der" }));
+  const key = hashKey(certificate).toString("hex");
   return { key, certificate, isVouchedFor: socket.authorized };
 }
 
-async function textOf(response: IncomingMessage): Promise<string> {
-  const chunks: Buffer[] = [];
-  let bytes = 0;
-  for await (const chunk of response as AsyncIterable<Buffer>) {
-    bytes += chunk.length;
-    if (bytes > answerBytesMax) throw new Error(`more than ${answerBytesMax} bytes`);
-    chunks.push(chunk);
+function readErrorDetail(text: string): string {
+  try {
+    // etcd's routes have `error`.
+    const { detail, error } = JSON.parse(text) as { detail?: unknown; error?: unknown };
+    return String(detail ?? error);
+  } catch {
+    return "no JSON";
   }
-  return Buffer.concat(chunks).toString("utf8");
 }

@@ -1,50 +1,84 @@
-/** Connects to a node, and sends nothing before the node has proved its key. */
-import { hash } from "node:crypto";
+/** Opens TLS connections to nodes. This is the only place that checks a pinned key. */
+import { hash, type X509Certificate } from "node:crypto";
 import { once } from "node:events";
 import { connect, type SecureContext, type TLSSocket } from "node:tls";
-import { reasonOf } from "../lib/failure.ts";
 
-/** Accepts any node: the data is of no use to anybody else. */
-export const anybody = "anybody";
+/** A pin that accepts every key. It is for public data, and for callers that check the key afterwards. */
+export const anyKey = "any";
 
 /** The node has another key than the pinned one. It may be another node, or the same after a restart. */
 export class OtherKeyError extends Error {
   override readonly name = "OtherKeyError";
 }
 
-export type Whom = {
+export type TlsOptions = {
   /**
-   * `sha256//` and the hash of the node's public key, as `verify` prints it and curl takes it; null: an authority that
-   * Node.js knows has to vouch for the node; `anybody`: accepts any node
+   * `sha256//` and the hash of the node's public key, as `verify` prints it and curl takes it; `anyKey`; or null if a
+   * certificate authority has to vouch for the node.
    */
   readonly pin: string | null;
-  readonly signal: AbortSignal;
-  /** The ALPN protocol, for a server that goes by it. */
-  readonly protocol?: string;
-  /** Contains the client's certificate. */
+  /** The client's certificate, and the authorities to trust in place of those of Node.js. */
   readonly secureContext?: SecureContext | undefined;
 };
 
-/** @throws OtherKeyError; Error if nobody answers, or no authority vouches for the node */
-export async function speakTo(
+export type ConnectTlsOptions = TlsOptions & {
+  readonly signal?: AbortSignal | undefined;
+  /** The ALPN protocol. */
+  readonly protocol?: string;
+};
+
+/**
+ * Resolves once the node has proved its key, so nothing can be sent before that.
+ *
+ * @throws OtherKeyError; the socket's error if the node is unreachable, or no authority vouches for it
+ */
+export async function connectTls(
   url: URL,
-  { pin, signal, protocol = "http/1.1", secureContext }: Whom,
+  { pin, signal, protocol = "http/1.1", secureContext }: ConnectTlsOptions,
 ): Promise<TLSSocket> {
-  const { hostname, port } = url;
-  const host = hostname.replace(/^\[|\]$/g, "");
-  const servername = /[a-z]/i.test(host) && !host.includes(":") ? { servername: host } : {};
-  const whom = { host, port: Number(port || 443), ...servername };
-  const options = { ALPNProtocols: [protocol], rejectUnauthorized: pin === null, secureContext };
-  const socket = connect({ ...whom, ...options });
+  const host = url.hostname.replace(/^\[|\]$/g, "");
+  const isName = /[a-z]/i.test(host) && !host.includes(":");
+  const socket = connect({
+    host,
+    port: Number(url.port || 443),
+    ...(isName && { servername: host }),
+    ALPNProtocols: [protocol],
+    rejectUnauthorized: pin === null,
+    secureContext,
+  });
   await once(socket, "secureConnect", { signal }).catch((error: unknown) => {
     socket.destroy();
-    const remedy = pin === null ? "; expected --pin, as `dstack-cluster verify` prints it" : "";
-    throw new Error(`${url.origin}: ${reasonOf(error)}${remedy}`, { cause: error });
+    throw error;
   });
-  if (pin === null) return socket;
-  const key = socket.getPeerX509Certificate()?.publicKey.export({ type: "spki", format: "der" });
-  const found = key === undefined ? "no key" : `sha256//${hash("sha256", key, "base64")}`;
-  if (found === pin || pin === anybody) return socket;
+  if (pin === null || pin === anyKey) return socket;
+  const certificate = readPeerCertificate(socket);
+  const found =
+    certificate === undefined ? "missing" : `sha256//${hashKey(certificate).toString("base64")}`;
+  if (found === pin) return socket;
   socket.destroy();
-  throw new OtherKeyError(`${url.origin} speaks with ${found}, expected ${pin}: verify it again`);
+  throw new OtherKeyError(`its TLS key is ${found}, expected ${pin}: verify it again`);
+}
+
+/** Node.js hands a server's certificate out only once for each socket. */
+const peerCertificates = new WeakMap<TLSSocket, X509Certificate>();
+
+export function readPeerCertificate(socket: TLSSocket): X509Certificate | undefined {
+  const certificate = peerCertificates.get(socket) ?? socket.getPeerX509Certificate();
+  if (certificate !== undefined) peerCertificates.set(socket, certificate);
+  return certificate;
+}
+
+/** SHA-256 of the certificate's public key (DER, SubjectPublicKeyInfo). */
+export function hashKey({ publicKey }: X509Certificate): Buffer {
+  return hash("sha256", publicKey.export({ type: "spki", format: "der" }), "buffer");
+}
+
+/** Whether a connection failed because the node has its own certificate, and no pin was given. */
+export function isSelfSigned(error: unknown): boolean {
+  return error instanceof Error && "code" in error && error.code === "DEPTH_ZERO_SELF_SIGNED_CERT";
+}
+
+/** @returns what to add to the message of a command that takes `--pin`; "" if a pin would not help */
+export function pinAdvice(error: unknown): string {
+  return isSelfSigned(error) ? "; expected --pin, as `dstack-cluster verify` prints it" : "";
 }

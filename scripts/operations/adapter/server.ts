@@ -21,6 +21,7 @@ import { finish } from "../../../node/src/store/steps.ts";
 import { UsageError } from "../../lib/command.ts";
 import { reasonOf } from "../../lib/failure.ts";
 import { createFailover, type Failover, MemberError } from "../../target/failover.ts";
+import { defaultTransport } from "../../target/transport.ts";
 import { type Fields, refuse } from "./fields.ts";
 import { isLegacyPath, toLegacyResponse } from "./legacyResponses.ts";
 import type { Program } from "./program.ts";
@@ -196,9 +197,13 @@ async function forward(
     const signal = AbortSignal.any([timeout.signal, unhealthy]);
     try {
       const url = new URL(member).origin + path + search;
-      const response = await fetch(url, { ...init, headers, redirect: "error", signal });
+      const response = await defaultTransport.fetch(url, { ...init, headers, signal });
+      if (response.status >= 300 && response.status < 400) {
+        await response.body?.cancel();
+        throw new Error("unexpected redirect");
+      }
       if (response.status !== 503) return abortWhenUnhealthy(response, member, failover);
-      unavailable.push(new Response(await response.bytes(), response));
+      unavailable.push(new Response(await response.arrayBuffer(), response));
       throw new Error("status 503");
     } catch (cause) {
       throw new MemberError(`${member}: ${reasonOf(cause)}`, { cause, isTemporary: false });

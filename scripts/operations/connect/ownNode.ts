@@ -14,8 +14,8 @@ import { reasonOf } from "../../lib/failure.ts";
 import { complain } from "../../lib/terminal.ts";
 import { admit } from "../../target/admit.ts";
 import { host } from "../../target/ports.ts";
-import { post } from "../../target/post.ts";
-import { anybody } from "../../target/tls.ts";
+import { postPinned } from "../../target/request.ts";
+import { anyKey } from "../../target/tls.ts";
 import { type Identity, parseIdentity } from "./identity.ts";
 import type { OwnOptions } from "./options.ts";
 import { writeSecrets } from "./secrets.ts";
@@ -71,7 +71,7 @@ export async function connectToOwn(
   }
 
   while (!(await trySignIn())) await pause(retryMs);
-  const trusted = { members: [{ endpoint: node.origin, pin: anybody }], againMs };
+  const trusted = { members: [{ endpoint: node.origin, pin: anyKey }], againMs };
   const reverify = () => trySignIn().then(() => trusted);
   const server = await openTunnel(port, trusted, reverify, () => identity);
   return server.on("connection", (client) => {
@@ -84,7 +84,10 @@ export async function connectToOwn(
 async function isAccepted(node: URL, identity: Identity | null): Promise<boolean> {
   const range = { key: btoa(ownAppPrefix), serializable: true, count_only: true };
   try {
-    await post(new URL("/v3/kv/range", node), range, anybody, identity?.secureContext);
+    await postPinned(new URL("/v3/kv/range", node), range, {
+      pin: anyKey,
+      secureContext: identity?.secureContext,
+    });
     return true;
   } catch (error) {
     if (reasonOf(error).endsWith(new EtcdError("userEmpty").message)) return false;

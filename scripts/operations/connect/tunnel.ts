@@ -5,15 +5,14 @@
  * verified member is reachable and healthy.
  */
 import { once } from "node:events";
-import { request } from "node:http";
 import { createServer, type Server, type Socket } from "node:net";
 import { setTimeout as pause } from "node:timers/promises";
-import { answerTo, bodyOf } from "../../../node/src/runtime/calls/answerTo.ts";
 import { reasonOf } from "../../lib/failure.ts";
 import { complain } from "../../lib/terminal.ts";
 import { healthMsMax, readHealth } from "../../target/health.ts";
 import { host } from "../../target/ports.ts";
-import { OtherKeyError, speakTo } from "../../target/tls.ts";
+import { get, ResponseTimeoutError } from "../../target/request.ts";
+import { connectTls, OtherKeyError } from "../../target/tls.ts";
 import type { Identity } from "./identity.ts";
 import { createRotation } from "./rotation.ts";
 
@@ -37,7 +36,6 @@ export type HealthChecks = {
   readonly report: (message: string) => void;
 };
 
-const healthBytesMax = 65_536;
 /** Limit for a connection and its handshake, before the next member is tried. */
 const connectTimeoutMs = 3_000;
 /** The longest timer that Node.js allows. */
@@ -92,7 +90,7 @@ export async function openTunnel(
     const clientIdentity = identity();
     const checks = members.map(async (member) => {
       const reason = await checkPinned(member, clientIdentity).catch((error: unknown) => {
-        if (!(error instanceof OtherKeyError)) return reasonOf((error as Error).cause ?? error);
+        if (!(error instanceof OtherKeyError)) return reasonOf(error);
         // A verification in flight may have seen the old key.
         if (verifying === null && otherKeys.get(member.endpoint) !== error.message) {
           otherKeys.set(member.endpoint, error.message);
@@ -130,7 +128,7 @@ export async function openTunnel(
       try {
         const signal = AbortSignal.timeout(connectTimeoutMs);
         const tlsOptions = { pin, protocol, signal, secureContext: clientIdentity?.secureContext };
-        const socket = await speakTo(new URL(endpoint), tlsOptions);
+        const socket = await connectTls(new URL(endpoint), tlsOptions);
         if (clientIdentity !== null) closeOnExpiry(clientIdentity, socket);
         open.set(socket, { endpoint, pin });
         socket.once("close", () => open.delete(socket));
@@ -182,20 +180,12 @@ async function checkPinned(
   { endpoint, pin }: Member,
   clientIdentity: Identity | null,
 ): Promise<string | null> {
-  const url = new URL(endpoint);
-  const signal = AbortSignal.timeout(healthMsMax);
-  let socket: Socket | undefined;
+  const tls = { pin, secureContext: clientIdentity?.secureContext };
   try {
-    socket = await speakTo(url, { pin, signal, secureContext: clientIdentity?.secureContext });
-    const options = { path: "/health", headers: { host: url.host }, signal };
-    const response = await answerTo(request({ ...options, createConnection: () => socket }).end());
-    const text = (await bodyOf(response, healthBytesMax)).toString("utf8");
-    return readHealth({ status: response.statusCode ?? 0, text });
+    return readHealth(await get(new URL("/health", endpoint), healthMsMax, tls));
   } catch (error) {
-    if (signal.aborted) return `no answer in ${healthMsMax} ms`;
+    if (error instanceof ResponseTimeoutError) return error.message;
     throw error;
-  } finally {
-    socket?.destroy();
   }
 }
 

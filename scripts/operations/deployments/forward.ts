@@ -10,7 +10,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import { type Result, UsageError } from "../../lib/command.ts";
 import { stopRequested } from "../../lib/stopRequested.ts";
 import { host } from "../../target/ports.ts";
-import { speakTo } from "../../target/tls.ts";
+import { connectTls } from "../../target/tls.ts";
 import { listen, pipeSockets } from "../connect/tunnel.ts";
 import type { Cluster } from "./open.ts";
 import { deploymentOf } from "./wait.ts";
@@ -108,7 +108,7 @@ export async function openFront(port: number, look: Look): Promise<Server> {
 /** Uses TLS if a proxy in front of the replica ends it, as dstack's gateway does. */
 async function connectTo(url: URL): Promise<Socket> {
   const signal = AbortSignal.timeout(reachMs);
-  if (url.protocol === "https:") return speakTo(url, { pin: null, signal });
+  if (url.protocol === "https:") return connectTls(url, { pin: null, signal });
   const socket = connect({ host: url.hostname, port: Number(url.port || 80), allowHalfOpen: true });
   await once(socket, "connect", { signal }).catch((error: unknown) => {
     socket.destroy();

@@ -1,15 +1,13 @@
 /** The cluster that a command is about: the one on this machine, if no other is named. */
-import { DoNotRetryError } from "../../../node/client/errors.ts";
-import { createClient } from "../../../node/client/index.ts";
 import type { deployments } from "../../../node/src/services/deployments/index.ts";
 import type { Env } from "../../../node/src/services/sealedEnv.ts";
 import { UsageError } from "../../lib/command.ts";
 import { patientEndpoint } from "../../lib/patientEndpoint.ts";
+import { domainAt, exchange, openClient } from "../../target/client.ts";
 import { createFailover } from "../../target/failover.ts";
 import { findComposeCluster, findLocalCluster, findMembers } from "../../target/find.ts";
 import { type MemberOptions, namedMembers } from "../../target/options.ts";
 import { type Key, sealFor } from "../jobs/seal.ts";
-import { domainAt, exchange } from "../worker/market.ts";
 import { parseMemberNames } from "./memberName.ts";
 
 export type Where = MemberOptions & {
@@ -27,11 +25,7 @@ const callMsMax = 30_000;
 export async function openCluster(where: Where) {
   const { token } = where;
   const members = await findMembers(where);
-  const { call } = createClient({
-    members,
-    fetch: (...args) => fetch(...args).catch(explainOwnCertificate),
-    ...(token !== undefined && { token }),
-  }).service<typeof deployments>();
+  const { call } = openClient(members, token).service<typeof deployments>();
   const failover = createFailover(members);
   /** Answers of the members themselves, for which the client has no types. */
   async function text(path: string): Promise<string> {
@@ -53,14 +47,6 @@ export async function openCluster(where: Where) {
       return sealFor(key, endpoint, env, whose);
     },
   };
-}
-
-/** No later try would accept a member's own certificate, so the call ends at once. */
-function explainOwnCertificate(error: Error): never {
-  const { code } = (error.cause ?? {}) as NodeJS.ErrnoException;
-  if (code !== "DEPTH_ZERO_SELF_SIGNED_CERT") throw error;
-  const advice = "self-signed certificate; expected the --url that `dstack-cluster connect` prints";
-  throw new DoNotRetryError(advice);
 }
 
 /** The contract cannot come from a node: somebody in between could name another one. */

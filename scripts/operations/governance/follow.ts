@@ -1,6 +1,6 @@
 /** Has a cluster's members follow the contracts by which its token's holders govern, and waits until they do. */
 import { isDeepStrictEqual } from "node:util";
-import { createClient, RefusedError, type ServiceClient } from "../../../node/client/index.ts";
+import { RefusedError, type ServiceClient } from "../../../node/client/index.ts";
 import type { Endpoint } from "../../../node/src/chain/endpoints/rpc.ts";
 import { eventsByTopic } from "../../../node/src/services/events/abi.ts";
 import type { events } from "../../../node/src/services/events/index.ts";
@@ -10,11 +10,11 @@ import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
 import { mention } from "../../lib/terminal.ts";
 import { viemAt } from "../../lib/viem.ts";
 import { becomes } from "../../lib/wait.ts";
+import { domainAt, openClient } from "../../target/client.ts";
 import { findChain, findMembers } from "../../target/find.ts";
 import { confirm } from "../deploy/confirm.ts";
 import { hasCode } from "../deploy/sendSteps.ts";
 import type { Place } from "../jobs/open.ts";
-import { domainAt } from "../worker/market.ts";
 import { isOfEarlierRelease } from "./ask.ts";
 import { bookSource, type Source, sourceOf, sources } from "./sources.ts";
 import type { Following } from "./tasks.ts";
@@ -39,9 +39,7 @@ export async function follow(
   await requireChainOf(cluster, rpc);
   const governance = chosen ?? (await findDevelopmentGovernance(rpc, cluster.contract));
   const parts = await readGovernanceAddresses(rpc, governance);
-  const { call } = createClient({ members, ...(token !== undefined && { token }) }).service<
-    typeof events
-  >();
+  const { call } = openClient(members, token).service<typeof events>();
 
   const isEarlier = await isOfEarlierRelease({ rpc, parts });
   const wanted = sources.map((name) => ({ name, source: sourceOf(parts, name, isEarlier) }));

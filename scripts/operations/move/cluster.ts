@@ -10,6 +10,7 @@ import { UsageError } from "../../lib/command.ts";
 import { reasonOf } from "../../lib/failure.ts";
 import { patientEndpoint } from "../../lib/patientEndpoint.ts";
 import { viemAt } from "../../lib/viem.ts";
+import { defaultTransport } from "../../target/transport.ts";
 import { type Etcd, openEtcd } from "../store/etcd.ts";
 
 export type Cluster = {
@@ -138,15 +139,14 @@ async function signIn({ url, token, password }: Place, side: string) {
 async function call<Answer>(url: string, path: string, init: RequestInit): Promise<Answer | null> {
   try {
     const signal = AbortSignal.timeout(callMsMax);
-    const response = await fetch(new URL(path, url), { ...init, signal, redirect: "error" });
+    const response = await defaultTransport.fetch(new URL(path, url), { ...init, signal });
     const text = await response.text();
     if (response.status === 404) return null;
     if (!response.ok) throw new Error(`status ${response.status}, ${text.slice(0, 500)}`);
     return JSON.parse(text) as Answer;
-  } catch (error) {
-    const cause = error instanceof TypeError ? (error.cause ?? error) : error;
+  } catch (cause) {
     const hint = url.startsWith("https:") ? "; reach a CVM through `dstack-cluster connect`" : "";
-    throw new Error(`${new URL(path, url)}: ${reasonOf(cause)}${hint}`, { cause: error });
+    throw new Error(`${new URL(path, url)}: ${reasonOf(cause)}${hint}`, { cause });
   }
 }
 

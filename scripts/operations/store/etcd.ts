@@ -1,13 +1,12 @@
 /** Sends requests to the members of a cluster, or of any etcd, over its JSON API. */
 
-import { hash } from "node:crypto";
-import { Agent, request } from "node:http";
-import { request as requestSecure, Agent as SecureAgent } from "node:https";
-import { type ConnectionOptions, connect } from "node:tls";
-import { answerTo, bodyOf } from "../../../node/src/runtime/calls/answerTo.ts";
+import { createSecureContext } from "node:tls";
+import { bodyOf } from "../../../node/src/runtime/calls/answerTo.ts";
 import { readPem } from "../../../node/src/textFile.ts";
 import { reasonOf } from "../../lib/failure.ts";
 import { createFailover, MemberError, UnknownOutcomeError } from "../../target/failover.ts";
+import { pinAdvice } from "../../target/tls.ts";
+import { createTransport, defaultTransport, type Transport } from "../../target/transport.ts";
 
 export type Member = {
   readonly url: string;
@@ -60,31 +59,25 @@ type Answer = { readonly url: string; readonly status: number; readonly text: st
 
 export async function openEtcd(access: Access): Promise<Etcd> {
   const { user, others = [] } = access;
-  const agents = new Map(
-    [access, ...others].map(({ url, pin }) => [
-      url,
-      url.startsWith("https:") ? secureAgent({ ...access, pin }) : new Agent({ keepAlive: true }),
-    ]),
+  const transports = new Map(
+    [access, ...others].map((member) => [member.url, openTransport(member, access)]),
   );
-  const failover = createFailover([...agents.keys()]);
-  const hasOthers = agents.size > 1;
+  const failover = createFailover([...transports.keys()]);
+  const hasOthers = transports.size > 1;
   let { token = "" } = access;
 
   async function post(url: string, call: Call, signal: AbortSignal): Promise<Answer> {
-    const options = {
+    const transport = transports.get(url) ?? defaultTransport;
+    const response = await transport.send(new URL(call.path, url), {
       method: "POST",
-      agent: agents.get(url),
+      body: JSON.stringify(call.body),
       headers: {
         "content-type": "application/json",
         ...(token && { authorization: token }),
         ...call.headers,
       },
       signal: AbortSignal.any([signal, AbortSignal.timeout(callTimeoutMs)]),
-    };
-    const place = new URL(call.path, url);
-    const outgoing = (url.startsWith("https:") ? requestSecure : request)(place, options);
-    outgoing.end(JSON.stringify(call.body));
-    const response = await answerTo(outgoing);
+    });
     const text = (await bodyOf(response, answerBytesMax)).toString("utf8");
     return { url, status: response.statusCode ?? 0, text };
   }
@@ -99,9 +92,8 @@ export async function openEtcd(access: Access): Promise<Etcd> {
     }
 
     const answer = await post(url, call, signal).catch((error: NodeJS.ErrnoException) => {
-      const isOwn = error.code === "DEPTH_ZERO_SELF_SIGNED_CERT";
-      const instead = isOwn ? ": expected --pin, as `dstack-cluster verify` tells it" : "";
-      return fail(`${url}: ${reasonOf(signal.aborted ? signal.reason : error)}${instead}`, error);
+      const reason = reasonOf(signal.aborted ? signal.reason : error);
+      return fail(`${url}: ${reason}${pinAdvice(error)}`, error);
     });
     return unavailable.includes(answer.status) ? fail(refusalIn(answer), null) : answer;
   }
@@ -133,7 +125,7 @@ export async function openEtcd(access: Access): Promise<Etcd> {
       await ask({ path: "/increment", body: { by }, headers, isRepeatable: key !== null });
     },
     close() {
-      for (const agent of agents.values()) agent.destroy();
+      for (const transport of transports.values()) transport.close();
     },
   };
 }
@@ -170,25 +162,11 @@ function fieldsIn({ text }: Answer): Readonly<Record<string, unknown>> | null {
   }
 }
 
-/** Sends nothing before the other side has proved the right key. */
-function secureAgent({ pin, cacert, cert, key }: Access): SecureAgent {
+function openTransport({ url, pin }: Member, { cacert, cert, key }: Access): Transport {
+  if (!url.startsWith("https:")) return createTransport({ pin });
   const files = Object.entries({ ca: cacert, cert, key }).flatMap(([name, file]) =>
     file === undefined ? [] : [[name, readPem(file)]],
   );
-  const agent = new SecureAgent({ keepAlive: true, ...Object.fromEntries(files) });
-  if (pin === null) return agent;
-  agent.createConnection = (options, done) => {
-    const secured = { ...options, rejectUnauthorized: false } as ConnectionOptions;
-    const socket = connect(secured, () => {
-      const spki = socket
-        .getPeerX509Certificate()
-        ?.publicKey.export({ type: "spki", format: "der" });
-      const found = spki === undefined ? "none" : `sha256//${hash("sha256", spki, "base64")}`;
-      if (found === pin) done?.(null, socket);
-      else socket.destroy(new Error(`its TLS key is ${found}: expected ${pin}`));
-    });
-    socket.once("error", (error) => done?.(error, socket));
-    return undefined;
-  };
-  return agent;
+  const secureContext = createSecureContext(Object.fromEntries(files));
+  return createTransport({ pin, secureContext, keepAlive: true });
 }

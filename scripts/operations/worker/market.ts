@@ -1,17 +1,10 @@
 /** The cluster's job market for a worker. Calls have the worker's signature, and go one after another. */
-import { type Account, createClient } from "../../../node/client/index.ts";
-import { isPassing, problemIn } from "../../../node/client/problem.ts";
+import type { Account } from "../../../node/client/index.ts";
 import { signUpload } from "../../../node/src/services/content/uploaders.ts";
 import { addressOf, type Signer, signCall } from "../../../node/src/services/signed.ts";
 import type { Domain } from "../../../node/src/services/typedCall.ts";
-import { reasonOf } from "../../lib/failure.ts";
-import {
-  createFailover,
-  type Failover,
-  MemberError,
-  NoMemberError,
-} from "../../target/failover.ts";
-import { get } from "../../target/request.ts";
+import { domainAt, exchange, openClient, type Raw } from "../../target/client.ts";
+import { createFailover } from "../../target/failover.ts";
 
 /** `contract`: the cluster's membership contract. */
 export type Market = Domain & {
@@ -33,7 +26,6 @@ export type Market = Domain & {
 };
 
 type Params = Readonly<Record<string, string>>;
-export type Raw = { readonly body?: Uint8Array; readonly signal?: AbortSignal };
 
 export type MarketOptions = {
   /** URLs of members. */
@@ -45,8 +37,6 @@ export type MarketOptions = {
   readonly token?: string | undefined;
 };
 
-const answerMsMax = 5_000;
-
 export async function openMarket({
   members,
   signer,
@@ -55,7 +45,7 @@ export async function openMarket({
 }: MarketOptions): Promise<Market> {
   const domain = await domainAt(members, contract);
   // The member that answers checks the routes: the services come from the cluster, not from this program.
-  const client = createClient({ members, ...(token !== undefined && { token }) });
+  const client = openClient(members, token);
   const { call } = client.service<never>() as unknown as {
     call(route: string, given: object): Promise<never>;
   };
@@ -75,71 +65,4 @@ export async function openMarket({
     signUpload: (cid) => signUpload(signer, domain, cid),
     raw: (method, path, given) => exchange({ failover, token }, method, path, given),
   };
-}
-
-/** @param contract any other one is refused; null: takes that of the member that answers */
-export async function domainAt(
-  members: readonly string[],
-  contract: string | null,
-): Promise<Domain> {
-  async function readDomain(member: string): Promise<Domain> {
-    try {
-      const { text } = await get(new URL("/status", member), answerMsMax);
-      const { chain } = JSON.parse(text) as {
-        chain: { id: number | null; contract: string | null };
-      };
-      if (chain.id === null || chain.contract === null) throw new Error("it knows no contract yet");
-      if (contract !== null && chain.contract !== contract) {
-        throw new Error(`it is of the cluster ${chain.contract}, expected ${contract}`);
-      }
-      return { chainId: chain.id, contract: chain.contract };
-    } catch (cause) {
-      throw new MemberError(`${member}: ${reasonOf(cause)}`, { cause, isTemporary: false });
-    }
-  }
-
-  return createFailover(members)
-    .send(readDomain)
-    .catch((cause: unknown) => {
-      throw new Error(`no member answers: ${reasonOf(cause)}`, { cause });
-    });
-}
-
-/** How long a file waits for members that are away or without a leader. */
-const waitMsMax = 60_000;
-
-/**
- * Any request here can be repeated: it reads, or uploads a file that its content names.
- *
- * @throws Error with the first refusal, or with the reason why no member answered
- */
-export async function exchange(
-  { failover, token }: Pick<MarketOptions, "token"> & { readonly failover: Failover },
-  method: string,
-  path: string,
-  { body, signal: outer }: Raw,
-): Promise<Uint8Array> {
-  const headers = token === undefined ? {} : { authorization: token };
-  const init = { method, headers, ...(body && { body: Buffer.from(body) }) };
-  const [place] = path.split("?");
-
-  async function transfer(member: string, signal: AbortSignal): Promise<Uint8Array> {
-    const answer = await fetch(new URL(path, member), { ...init, signal })
-      .then(async (response) => (response.ok ? response.bytes() : problemIn(response)))
-      .catch((cause: unknown) => {
-        throw new MemberError(`${member}: ${reasonOf(cause)}`, { cause, isTemporary: true });
-      });
-    if (answer instanceof Uint8Array) return answer;
-    const { status, code, title, detail = title } = answer;
-    // Another member may have the file that this one lacks.
-    if (status === 404 || status >= 500 || isPassing(answer)) {
-      throw new MemberError(`${code}: ${detail}`, { isTemporary: status !== 404 });
-    }
-    throw new Error(`${method} ${place}: ${code}: ${detail}`);
-  }
-
-  return failover.send(transfer, { waitMs: waitMsMax, signal: outer }).catch((cause: unknown) => {
-    if (!(cause instanceof NoMemberError)) throw cause;
-    throw new Error(`${method} ${place}: ${cause.message}`, { cause });
-  });
 }

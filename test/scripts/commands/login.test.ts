@@ -5,7 +5,7 @@ import { expect, test } from "vitest";
 import { loginMessage } from "../../../node/src/http/auth/login.ts";
 import { createTlsIdentity } from "../../../node/src/transport/identity.ts";
 import { main } from "../../../scripts/commands/login.ts";
-import { post } from "../../../scripts/target/post.ts";
+import { postPinned } from "../../../scripts/target/request.ts";
 import { listenLocally, portOf } from "../../support/servers.ts";
 
 const address = `0x${"17".repeat(20)}`;
@@ -48,10 +48,12 @@ test("nothing is said to a node before it has shown the key that was pinned", as
   const url = new URL(`https://127.0.0.1:${await listenLocally(server)}/login`);
   const pin = `sha256//${Buffer.from(tlsKey, "hex").toString("base64")}`;
   const other = `sha256//${Buffer.from("75".repeat(32), "hex").toString("base64")}`;
-  await expect(post(url, {}, other)).rejects.toThrow(`speaks with ${pin}, expected ${other}`);
-  await expect(post(url, {}, null)).rejects.toThrow("expected --pin");
+  await expect(postPinned(url, {}, { pin: other })).rejects.toThrow(
+    `its TLS key is ${pin}, expected ${other}`,
+  );
+  await expect(postPinned(url, {}, { pin: null })).rejects.toThrow("expected --pin");
   expect(heard).toEqual([]);
-  await expect(post(url, {}, pin)).resolves.toEqual({});
+  await expect(postPinned(url, {}, { pin })).resolves.toEqual({});
   expect(heard).toEqual(["/login"]);
 });
 

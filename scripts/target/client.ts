@@ -1,0 +1,100 @@
+/** Calls a cluster through any of its members: its services, its files, and the name of its contract. */
+import { DoNotRetryError } from "../../node/client/errors.ts";
+import { type Cluster, createClient } from "../../node/client/index.ts";
+import { isPassing, problemIn } from "../../node/client/problem.ts";
+import type { Domain } from "../../node/src/services/typedCall.ts";
+import { reasonOf } from "../lib/failure.ts";
+import { createFailover, type Failover, MemberError, NoMemberError } from "./failover.ts";
+import { get } from "./request.ts";
+import { isSelfSigned } from "./tls.ts";
+import { defaultTransport } from "./transport.ts";
+
+export type Raw = { readonly body?: Uint8Array; readonly signal?: AbortSignal };
+
+const statusMsMax = 5_000;
+
+/** The client library on the commands' transport. It repeats a write only under the same idempotency key. */
+export function openClient(members: readonly string[], token: string | undefined): Cluster {
+  return createClient({
+    members,
+    fetch: (...args) => defaultTransport.fetch(...args).catch(explainSelfSigned),
+    ...(token !== undefined && { token }),
+  });
+}
+
+/** No later try would accept a member's own certificate, so that member is not called again. */
+function explainSelfSigned(error: unknown): never {
+  if (!isSelfSigned(error)) throw error;
+  const advice = "self-signed certificate; expected the --url that `dstack-cluster connect` prints";
+  throw new DoNotRetryError(advice);
+}
+
+/** @param contract any other one is refused; null: takes that of the member that answers */
+export async function domainAt(
+  members: readonly string[],
+  contract: string | null,
+): Promise<Domain> {
+  async function readDomain(member: string): Promise<Domain> {
+    try {
+      const { text } = await get(new URL("/status", member), statusMsMax);
+      const { chain } = JSON.parse(text) as {
+        chain: { id: number | null; contract: string | null };
+      };
+      if (chain.id === null || chain.contract === null) throw new Error("it knows no contract yet");
+      if (contract !== null && chain.contract !== contract) {
+        throw new Error(`it is of the cluster ${chain.contract}, expected ${contract}`);
+      }
+      return { chainId: chain.id, contract: chain.contract };
+    } catch (cause) {
+      throw new MemberError(`${member}: ${reasonOf(cause)}`, { cause, isTemporary: false });
+    }
+  }
+
+  return createFailover(members)
+    .send(readDomain)
+    .catch((cause: unknown) => {
+      throw new Error(`no member answers: ${reasonOf(cause)}`, { cause });
+    });
+}
+
+/** How long a file waits for members that are unreachable or have no leader. */
+const waitMsMax = 60_000;
+
+/**
+ * Any request here can be repeated: it reads, or uploads a file that its content names.
+ *
+ * @throws Error with the first refusal, or with the reason why no member answered
+ */
+export async function exchange(
+  { failover, token }: { readonly failover: Failover; readonly token?: string | undefined },
+  method: string,
+  path: string,
+  { body, signal: outer }: Raw,
+): Promise<Uint8Array> {
+  const headers = token === undefined ? {} : { authorization: token };
+  const init = { method, headers, ...(body && { body: Buffer.from(body) }) };
+  const [place] = path.split("?");
+
+  async function transfer(member: string, signal: AbortSignal): Promise<Uint8Array> {
+    const answer = await defaultTransport
+      .fetch(new URL(path, member), { ...init, signal })
+      .then(async (response) =>
+        response.ok ? new Uint8Array(await response.arrayBuffer()) : problemIn(response),
+      )
+      .catch((cause: unknown) => {
+        throw new MemberError(`${member}: ${reasonOf(cause)}`, { cause, isTemporary: true });
+      });
+    if (answer instanceof Uint8Array) return answer;
+    const { status, code, title, detail = title } = answer;
+    // Another member may have the file that this one lacks.
+    if (status === 404 || status >= 500 || isPassing(answer)) {
+      throw new MemberError(`${code}: ${detail}`, { isTemporary: status !== 404 });
+    }
+    throw new Error(`${method} ${place}: ${code}: ${detail}`);
+  }
+
+  return failover.send(transfer, { waitMs: waitMsMax, signal: outer }).catch((cause: unknown) => {
+    if (!(cause instanceof NoMemberError)) throw cause;
+    throw new Error(`${method} ${place}: ${cause.message}`, { cause });
+  });
+}

@@ -1,0 +1,107 @@
+/**
+ * The HTTP transport of all commands. It sends each request once to one node, and follows no redirect.
+ * `failover.ts` chooses the node, and repeats the requests that are safe to repeat.
+ */
+import { type IncomingMessage, request as requestPlain } from "node:http";
+import { Agent, type RequestOptions, request as requestSecure } from "node:https";
+import type { Duplex } from "node:stream";
+import { answerTo } from "../../node/src/runtime/calls/answerTo.ts";
+import { connectTls, type TlsOptions } from "./tls.ts";
+
+export type TransportOptions = TlsOptions & {
+  /** Whether later requests reuse a TLS connection. Otherwise the node proves its key for each request. */
+  readonly keepAlive?: boolean;
+};
+
+export type HttpRequest = {
+  readonly method?: string;
+  readonly headers?: Readonly<Record<string, string>>;
+  readonly body?: string | Uint8Array | undefined;
+  /** Aborts the handshake, the request and the reading of the response. */
+  readonly signal?: AbortSignal | undefined;
+};
+
+export type Transport = {
+  /** Resolves with the response's headers. @throws OtherKeyError; the socket's error; the signal's reason */
+  send(url: URL, request: HttpRequest): Promise<IncomingMessage>;
+  /** `send` with the interface of the platform's `fetch`, which the client library takes. */
+  readonly fetch: typeof fetch;
+  /** Closes the TLS connections. Idle ones do not keep the process running. */
+  close(): void;
+};
+
+/** The agent passes a request's options on when it needs a new connection. */
+type SecureRequestOptions = RequestOptions & {
+  readonly openSocket?: () => Promise<Duplex>;
+};
+
+/** Shorter than the time for which a server of Node.js keeps an idle connection. */
+const idleMsMax = 4_000;
+const statusesWithoutBody = [204, 205, 304];
+
+export function createTransport({ keepAlive = false, ...tls }: TransportOptions): Transport {
+  // Each transport has its own pool, so a connection is never reused for another pin.
+  const agent = new Agent({ keepAlive, timeout: idleMsMax });
+  agent.createConnection = ({ openSocket }: SecureRequestOptions, done) => {
+    // The agent reads no socket after an error.
+    const fail = done as (error: Error) => void;
+    void openSocket?.().then((socket) => done?.(null, socket), fail);
+    return undefined;
+  };
+
+  async function send(url: URL, request: HttpRequest): Promise<IncomingMessage> {
+    const { method = "GET", headers, body, signal } = request;
+    signal?.throwIfAborted();
+    const options = { method, headers, signal };
+    const secure: SecureRequestOptions = {
+      ...options,
+      agent,
+      openSocket: async () => (await connectTls(url, { ...tls, signal })).setNoDelay(),
+    };
+    const outgoing =
+      url.protocol === "https:" ? requestSecure(url, secure) : requestPlain(url, options);
+    return answerTo(outgoing.end(body)).catch((error: unknown) => {
+      throw signal?.aborted === true ? signal.reason : error;
+    });
+  }
+
+  return {
+    send,
+    async fetch(input, init) {
+      const request = new Request(input, init);
+      const incoming = await send(new URL(request.url), {
+        method: request.method,
+        headers: Object.fromEntries(request.headers),
+        body: request.body === null ? undefined : new Uint8Array(await request.arrayBuffer()),
+        // A Request's own signal stops following the caller's once the Request is collected.
+        signal: init?.signal ?? request.signal,
+      });
+      return toResponse(incoming);
+    },
+    close: () => agent.destroy(),
+  };
+}
+
+/** For nodes that speak plain HTTP, as through `connect`, or whose certificate an authority has signed. */
+export const defaultTransport = createTransport({ pin: null, keepAlive: true });
+
+function toResponse(incoming: IncomingMessage): Response {
+  const { statusCode: status = 0, headersDistinct } = incoming;
+  const headers = Object.entries(headersDistinct).flatMap(([name, values = []]) =>
+    values.map((value): [string, string] => [name, value]),
+  );
+  if (statusesWithoutBody.includes(status)) {
+    incoming.resume();
+    return new Response(null, { status, headers });
+  }
+  const chunks: AsyncIterator<Buffer> = incoming[Symbol.asyncIterator]();
+  const body = new ReadableStream<Uint8Array>({
+    async pull(controller) {
+      const { done, value } = await chunks.next();
+      if (done === true) controller.close();
+      else controller.enqueue(value);
+    },
+    cancel: () => void incoming.destroy(),
+  });
+  return new Response(body, { status, headers });
+}
