@@ -36,7 +36,7 @@ async function outcomeOf<Result>(call: Promise<Result>): Promise<Result> {
 
 const counted = () => json({ value: 1 });
 
-test("a command that was cut off is sent to the next member under the same key", async () => {
+test("an interrupted command is sent to the next member with the same idempotency key", async () => {
   const cluster = membersAnswering({ [a]: [unreachable], [b]: [counted], [c]: [counted] });
   const client = counterOf(cluster, { members: [a, b] });
   expect(await client.call("POST /increment")).toEqual({ value: 1 });
@@ -46,7 +46,7 @@ test("a command that was cut off is sent to the next member under the same key",
   expect(second?.key).toBe(first?.key);
 });
 
-test("two commands have two keys, unless the caller has one", async () => {
+test("each command gets its own idempotency key, unless the caller supplies one", async () => {
   const cluster = membersAnswering({ [a]: [counted] });
   const client = counterOf(cluster);
   await client.call("POST /increment");
@@ -57,7 +57,7 @@ test("two commands have two keys, unless the caller has one", async () => {
   expect(keys[2]).toBe("order-17");
 });
 
-test("it learns of all members from any of them", async () => {
+test("the client discovers all members from any one of them", async () => {
   const cluster = membersAnswering({ [a]: [counted, unreachable], [b]: [counted] });
   const client = counterOf(cluster);
   await client.call("GET /counter");
@@ -65,7 +65,7 @@ test("it learns of all members from any of them", async () => {
   expect(cluster.order()).toEqual([a, a, b]);
 });
 
-test("who answered last is asked first", async () => {
+test("the member that responded last is called first", async () => {
   const cluster = membersAnswering({ [a]: [unreachable], [b]: [counted] });
   const client = counterOf(cluster, { members: [a, b] });
   await client.call("GET /counter");
@@ -73,7 +73,7 @@ test("who answered last is asked first", async () => {
   expect(cluster.order()).toEqual([a, b, b]);
 });
 
-test("a member that says nothing for 6 s is given up", async () => {
+test("an attempt times out after 6 s without a response", async () => {
   const cluster = membersAnswering({ [a]: [silent], [b]: [counted] });
   const began = performance.now();
   const call = counterOf(cluster).call("GET /counter");
@@ -119,7 +119,7 @@ function delayed(fetch: Scripted["fetch"]): Scripted["fetch"] {
   };
 }
 
-test("a member is left alone for as long as it says, and others are asked meanwhile", async () => {
+test("the client honours a member's Retry-After, and calls other members meanwhile", async () => {
   const busy = () => problem(503, "leader.unknown", {}, { "retry-after": "3" });
   const cluster = membersAnswering({ [a]: [busy, counted], [b]: [busy, busy] });
   const call = counterOf(cluster, { members: [a, b] }).call("POST /increment");
@@ -130,7 +130,7 @@ test("a member is left alone for as long as it says, and others are asked meanwh
   expect(cluster.order()).toEqual([a, b, a]);
 });
 
-test("a member that wants to be left alone for a year is", async () => {
+test("a Retry-After of a year is honoured", async () => {
   const away = () => problem(503, "x", {}, { "retry-after": "31536000" });
   const cluster = membersAnswering({ [a]: [away] });
   const timers = vi.spyOn(globalThis, "setTimeout");
@@ -140,7 +140,7 @@ test("a member that wants to be left alone for a year is", async () => {
   expect(cluster.order()).toEqual([a]);
 });
 
-test("an overloaded cluster is asked by way of no other member either", async () => {
+test("an overloaded response pauses calls to all members", async () => {
   const overloaded = () => problem(503, "overloaded", {}, { "retry-after": "3" });
   const cluster = membersAnswering({ [a]: [overloaded, counted], [b]: [counted] });
   const call = counterOf(cluster).call("POST /increment");
@@ -150,7 +150,7 @@ test("an overloaded cluster is asked by way of no other member either", async ()
   expect(await call).toEqual({ value: 1 });
 });
 
-test("a follower's word on who leads is followed, but never from TLS to plain HTTP", async () => {
+test("the client follows a follower's leader hint, but never from TLS to plain HTTP", async () => {
   const elsewhere = () => problem(421, "leader.elsewhere", { leader: c });
   const plain = membersAnswering({ [a]: [elsewhere], [b]: [counted], [c]: [counted] });
   await outcomeOf(counterOf(plain).call("POST /increment"));
@@ -160,7 +160,7 @@ test("a follower's word on who leads is followed, but never from TLS to plain HT
   expect(secure.order()).toEqual(["https://a", "https://a"]);
 });
 
-test("a refusal is thrown at once, with all that the service says", async () => {
+test("a refusal is thrown immediately, with all fields of the service's problem document", async () => {
   const changed = () => problem(409, "flag.changed", { version: 3, detail: "it has changed" });
   const cluster = membersAnswering({ [a]: [changed], [b]: [counted] });
   const given = { params: { name: "dark mode/1" }, body: { on: true } };
@@ -179,7 +179,7 @@ test("a refusal is thrown at once, with all that the service says", async () => 
   expect(cluster.asked.map(({ path }) => path)).toEqual(["/flags/dark%20mode%2F1"]);
 });
 
-test("when time is over it says whether the command may have happened, and under which key", async () => {
+test("a timeout reports whether the command may have been applied, and its idempotency key", async () => {
   const unknown = () => problem(503, "leader.unknown");
   const never = counterOf(membersAnswering({ [a]: [unknown] }));
   const noLeader = outcomeOf(never.call("POST /increment", { timeoutMs: 5_000 }));
@@ -195,7 +195,7 @@ test("when time is over it says whether the command may have happened, and under
   await expect(unsure).rejects.toMatchObject({ outcome: "indefinite", idempotencyKey: "k" });
 });
 
-test("a client's own time for calls counts where a call names none", async () => {
+test("the client's default timeout applies to calls without their own", async () => {
   const client = counterOf(membersAnswering({ [a]: [silent] }), { timeoutMs: 2_000 });
   const call = outcomeOf(client.call("GET /counter"));
   await expect(call).rejects.toThrow("no answer in 2000 ms");
@@ -203,7 +203,7 @@ test("a client's own time for calls counts where a call names none", async () =>
   await expect(other).rejects.toThrow("no answer in 3000 ms");
 });
 
-test("a call without an answer says of each member why", async () => {
+test("a timeout lists each member's last error", async () => {
   const refused = () => Promise.reject(new TypeError("fetch failed", { cause: new Error("down") }));
   const cluster = membersAnswering({ [a]: [refused], [b]: [() => problem(503, "x"), silent] });
   const call = outcomeOf(counterOf(cluster).call("GET /counter", { timeoutMs: 5_000 }));
@@ -212,7 +212,7 @@ test("a call without an answer says of each member why", async () => {
   );
 });
 
-test("a token that ended between two tries leaves open what became of the first", async () => {
+test("a token that expires between two attempts makes the outcome indefinite", async () => {
   const tokens = ["first", "second"];
   const expired = () => problem(401, "request.unauthorized");
   const cluster = membersAnswering({ [a]: [() => problem(504, "leader.lost")], [b]: [expired] });
@@ -225,7 +225,7 @@ test("a token that ended between two tries leaves open what became of the first"
   expect(shown).toEqual(["first", "second"]);
 });
 
-test("a door that knows no keys leaves open what became of a command before it", async () => {
+test("a refusal that precedes the idempotency check keeps an earlier attempt's outcome indefinite", async () => {
   const noRoute = () => problem(404, "request.unknownPath");
   const member = (answer: () => Response) => ({ [a]: [unreachable], [b]: [answer] });
   const clients = [noRoute, () => problem(409, "flag.changed")].map((answer) =>
@@ -236,7 +236,7 @@ test("a door that knows no keys leaves open what became of a command before it",
   await expect(sure).rejects.toMatchObject({ name: "RefusedError", outcome: "definite" });
 });
 
-test("who answers 404 in words of its own is no member, and the next is asked", async () => {
+test("a 404 without a problem document makes the client try the next member", async () => {
   const page = () => new Response("<html>", { status: 404 });
   const foreign = () => problem(405, "x", { outcome: undefined });
   const cluster = membersAnswering({ [a]: [page], [b]: [foreign], [c]: [counted] });
@@ -245,7 +245,7 @@ test("who answers 404 in words of its own is no member, and the next is asked", 
   expect(cluster.order()).toEqual([a, b, c]);
 });
 
-test("a command follows no redirection, and says where it should have gone", async () => {
+test("a command does not follow a redirect, and the error names its target", async () => {
   const moved = () => new Response(null, { status: 302, headers: { location: `${c}/login` } });
   const cluster = membersAnswering({ [a]: [moved] });
   const client = counterOf(cluster);
@@ -261,7 +261,7 @@ test("a command follows no redirection, and says where it should have gone", asy
   ]);
 });
 
-test("a token that does not come ends the call in time, and one that fails tells how far it was", async () => {
+test("a token function that hangs or fails ends the call with the correct outcome", async () => {
   const cluster = membersAnswering({ [a]: [unreachable] });
   const late = counterOf(cluster, { token: silent }).call("POST /increment", { timeoutMs: 5_000 });
   await expect(outcomeOf(late)).rejects.toMatchObject({
@@ -281,7 +281,7 @@ test("a token that does not come ends the call in time, and one that fails tells
   });
 });
 
-test("its caller can end a call at any time", async () => {
+test("the caller can abort a call at any time", async () => {
   const ending = new AbortController();
   const cluster = membersAnswering({ [a]: [silent] });
   const call = counterOf(cluster).call("POST /increment", { signal: ending.signal });
@@ -290,7 +290,7 @@ test("its caller can end a call at any time", async () => {
   await expect(call).rejects.toBe(reason);
 });
 
-test("what would make another call of it is no parameter", async () => {
+test("path parameters that would change the route are rejected", async () => {
   const client = clientOf(membersAnswering({ [a]: [counted] })).service<typeof flags>();
   for (const name of ["", ".", ".."]) {
     const call = client.call("DELETE /flags/:name", { params: { name } });

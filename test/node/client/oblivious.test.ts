@@ -48,7 +48,7 @@ function timingOutAfterOneTry(): Partial<ClientOptions> {
   return { token, timeoutMs };
 }
 
-test("who answers is not spoken to, and who is spoken to sees nothing of the call", async () => {
+test("the relay cannot read a request, and the gateway never sees the client", async () => {
   const network = networkOf();
   const client = clientOf(network).service<typeof counter>();
   expect(await client.call("POST /increment", { body: { by: 5 } })).toMatchObject({ value: 5 });
@@ -61,7 +61,7 @@ test("who answers is not spoken to, and who is spoken to sees nothing of the cal
   await expect(refused).rejects.toMatchObject({ status: 400, code: "request.invalid" });
 });
 
-test("by its length alone, one sealed call is like another, and so are their answers", async () => {
+test("padding gives different sealed calls, and their responses, the same length", async () => {
   const network = networkOf();
   const lengths = new Set<string>();
   const fetch = async (url: unknown, init?: RequestInit) => {
@@ -80,7 +80,7 @@ test("by its length alone, one sealed call is like another, and so are their ans
   expect([...lengths]).toEqual(["1079 and 1056"]);
 });
 
-test("a member that began anew is asked by its new key", async () => {
+test("the client fetches a restarted member's new key", async () => {
   const network = networkOf();
   const client = clientOf(network).service<typeof counter>();
   await client.call("GET /counter");
@@ -95,7 +95,7 @@ function keysOfAnother(network: ReturnType<typeof networkOf>, by: Member | undef
     to === by?.url ? text.replace(/"config":"\w+"/g, `"config":"${own}"`) : text;
 }
 
-test("nothing is sealed to a key that one member alone names, or that does not pass", async () => {
+test("the client seals nothing to a key that only one member reports, or that fails the check", async () => {
   const network = networkOf();
   const [a] = network.members;
   keysOfAnother(network, a);
@@ -111,7 +111,7 @@ test("nothing is sealed to a key that one member alone names, or that does not p
   expect(sealedBy()).toEqual([]);
 });
 
-test("whom a relay names as a member bears no witness to its keys", async () => {
+test("members that a relay names cannot confirm its keys", async () => {
   const network = networkOf();
   const [a] = network.members;
   keysOfAnother(network, a);
@@ -131,7 +131,7 @@ test("whom a relay names as a member bears no witness to its keys", async () => 
   expect(relayed.map(({ to }) => to)).not.toContain(a?.url);
 });
 
-test("with one member alone, and no check, no key can be known for true", () => {
+test("oblivious mode needs two members or a key check", () => {
   const network = networkOf();
   const [{ url = "" } = {}] = network.members;
   const expected = "expected at least two `members`, of different hosts, or a `check`";
@@ -140,7 +140,7 @@ test("with one member alone, and no check, no key can be known for true", () => 
   clientOf(network, { members: [url], oblivious: { check: () => undefined } });
 });
 
-test("a relay that passes itself off as another one gets nothing that is sealed to itself", async () => {
+test("a relay that impersonates another member gets nothing sealed to its own key", async () => {
   const network = networkOf();
   const [a, , c] = network.members;
   network.change = (text, to) =>
@@ -151,7 +151,7 @@ test("a relay that passes itself off as another one gets nothing that is sealed 
   expect(network.sent.filter(own)).toEqual([]);
 });
 
-test("a relay by a URL that no member is known by gets nothing at all", async () => {
+test("a relay at a URL that no member lists gets no requests", async () => {
   vi.spyOn(Math, "random").mockReturnValueOnce(0);
   onTestFinished(() => void vi.restoreAllMocks());
   const network = networkOf();
@@ -169,7 +169,7 @@ test("a relay by a URL that no member is known by gets nothing at all", async ()
   );
 });
 
-test("a relay cannot refuse in the name of who answers", async () => {
+test("a relay cannot refuse a call on behalf of the gateway", async () => {
   const network = networkOf();
   const refusal = { status: 409, code: "counter.full", title: "Full", outcome: "definite" };
   let lies = 1;
@@ -207,7 +207,7 @@ function relayedBy(
   return { asked, fetch: instead as typeof globalThis.fetch };
 }
 
-test("what no relay would take is refused at once, and sent to none", async () => {
+test("a request that is too large for relays is refused without being sent", async () => {
   const network = networkOf();
   const { asked, fetch } = relayedBy(network, () => null);
   const client = clientOf(network, { fetch }).service<typeof flags>();
@@ -222,7 +222,7 @@ test("what no relay would take is refused at once, and sent to none", async () =
   expect(asked).toEqual([]);
 });
 
-test("a relay is left alone for as long as it says, and another one asked meanwhile", async () => {
+test("the client honours a relay's Retry-After, and uses another relay meanwhile", async () => {
   // Chooses the first relay that works.
   vi.spyOn(Math, "random").mockReturnValue(0);
   onTestFinished(() => void vi.restoreAllMocks());
@@ -246,7 +246,7 @@ test("a relay is left alone for as long as it says, and another one asked meanwh
   expect(all.asked).toHaveLength(3);
 });
 
-test("whom one relay cannot reach is asked by way of no other", async () => {
+test("a gateway that one relay cannot reach is avoided through every relay", async () => {
   const network = networkOf();
   const [a, b, c] = network.members;
   // Chooses the first relay, and always the last key: c's.
@@ -302,7 +302,7 @@ test("a member that never answers is avoided through every relay", async () => {
   expect(waits).toBe(1);
 });
 
-test("calls that begin together have each key checked once", async () => {
+test("concurrent calls check each key only once", async () => {
   const check = vi.fn();
   const client = clientOf(networkOf(), { oblivious: { check } }).service<typeof counter>();
   await Promise.all(Array.from({ length: 20 }, () => client.call("GET /counter")));
@@ -311,7 +311,7 @@ test("calls that begin together have each key checked once", async () => {
   expect(checked.length).toBeGreaterThan(0);
 });
 
-test("a client keeps to one relay, and all others answer; another client has another one", async () => {
+test("a client keeps one randomly chosen relay, and uses all other members as gateways", async () => {
   const rolesOf = async (drawn: number) => {
     const network = networkOf();
     vi.spyOn(Math, "random").mockReturnValueOnce(drawn);
@@ -328,7 +328,7 @@ test("a client keeps to one relay, and all others answer; another client has ano
   expect(await rolesOf(0.5)).toEqual([1, 1]);
 });
 
-test("where no key would ever pass, a call fails without waiting for its time to be over", async () => {
+test("a call fails immediately if no key can ever pass the check", async () => {
   const network = networkOf();
   const wrong = Object.assign(new Error("it leads to another root"), { outcome: "definite" });
   const options = { oblivious: { check: () => Promise.reject(wrong) }, timeoutMs: 86_400_000 };
@@ -340,14 +340,14 @@ test("where no key would ever pass, a call fails without waiting for its time to
   });
 });
 
-test("a command whose time is over before there is a key has not happened", async () => {
+test("a command that times out before a key is known has a definite outcome", async () => {
   const check = () => new Promise<void>(() => undefined);
   const client = clientOf(networkOf(), { oblivious: { check } }).service<typeof counter>();
   const call = client.call("POST /increment", { timeoutMs: 100 });
   await expect(call).rejects.toMatchObject({ name: "UnansweredError", outcome: "definite" });
 });
 
-test("where nobody is left to confirm a key, the error says who is away", async () => {
+test("the error names the unreachable members if none is left to confirm a key", async () => {
   const network = networkOf();
   const [a, b, c] = network.members.map(({ url }) => url);
   network.change = (text) => {
@@ -370,7 +370,7 @@ test("where nobody is left to confirm a key, the error says who is away", async 
   });
 });
 
-test("what is watched cannot be sealed", () => {
+test("an oblivious client refuses to watch", () => {
   const client = clientOf(networkOf()).service<typeof flags>();
   expect(() => client.watch("GET /flags")).toThrow("expected a client that is not oblivious");
 });

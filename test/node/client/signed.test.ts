@@ -48,7 +48,7 @@ test.each([
   await expect(call(route, { params, body: {} })).rejects.toMatchObject({ status: 400 });
 });
 
-test("a nonce that another program has used is overtaken", async () => {
+test("the client retries with a higher nonce if another program has used its nonce", async () => {
   const { cluster, client } = begin();
   const ahead = { route: "POST /hello", body: {}, nonce: 2 ** 50 };
   cluster.call("POST /hello", { body: signCall(key, cluster.cluster, ahead) });

@@ -28,7 +28,7 @@ const typed = (_: () => unknown): void => undefined;
 
 type Flag = { on: boolean; percent: number; version: number };
 
-test("a call takes what its route and schemas name, and gives what the service returns", () => {
+test("a call's argument and result types follow from the service's route and schemas", () => {
   typed(async () => {
     const flag = await ofFlags.call("PUT /flags/:name", {
       params: { name: "a" },
@@ -49,7 +49,7 @@ test("a call takes what its route and schemas name, and gives what the service r
   });
 });
 
-test("what only has a default in a service's schemas can be left out", () => {
+test("fields with a default in the schema are optional", () => {
   typed(async () => {
     const body = { image: "web:1", ports: [{ port: 8000 }] };
     const { replicas, urls } = await ofDeployments.call("POST /deploy", { body });
@@ -62,7 +62,7 @@ test("what only has a default in a service's schemas can be left out", () => {
   typed(() => ofDeployments.call("POST /deploy", { body: { replicas: 3 } }));
 });
 
-test("without a service's type every route can be called, and its answer is unknown", () => {
+test("an untyped service accepts every route and returns unknown", () => {
   const any = cluster.service();
   typed(async () => {
     const params = { name: "a" };
@@ -78,7 +78,7 @@ test("without a service's type every route can be called, and its answer is unkn
   typed(() => any.call("GET /flags/:name", { params: { name: 1 } }));
 });
 
-test("what is missing, misspelled or too much is an error", () => {
+test("missing, misspelled and extra arguments are type errors", () => {
   typed(() => ofFlags.call("GET /flags/:name", { params: { name: "a" } }));
   // @ts-expect-error there is no such route
   typed(() => ofFlags.call("GET /flag/:name", { params: { name: "a" } }));
@@ -96,7 +96,7 @@ test("what is missing, misspelled or too much is an error", () => {
   typed(() => ofLots.call("GET /lots/:id/bids", { params: { id: "1" }, query: {} }));
 });
 
-test("a watch gives the table's rows, and only what is declared as one can be watched", () => {
+test("a watch yields the table's row type, and accepts only watch routes", () => {
   typed(async () => {
     for await (const { rows, changes } of ofFlags.watch("GET /flags")) {
       expectTypeOf(rows).toEqualTypeOf<ReadonlyMap<string, Flag>>();

@@ -39,7 +39,7 @@ function watching(answers: Parameters<typeof membersAnswering>[0]) {
   return { changes, next, asked: cluster.asked };
 }
 
-test("it tells the table, then each change, and goes on at the next member after the last", async () => {
+test("a watch yields the table, then each change, and resumes at the next member", async () => {
   const first = streaming(`${state(5, { dark, ü: light })}: alive\n\n${change(7, "dark", null)}`);
   const second = streaming(change(9, "dark", light ?? null), { ends: false });
   const { next, asked, changes } = watching({ [a]: [first], [b]: [second] });
@@ -55,7 +55,7 @@ test("it tells the table, then each change, and goes on at the next member after
   await changes.return();
 });
 
-test("a table that comes anew tells what is other than before, and nothing where nothing is", async () => {
+test("a resent table yields only the rows that differ", async () => {
   const first = streaming(state(5, { dark, light }));
   const second = streaming(state(90, { dark, light }) + state(99, { dark: light }), {
     ends: false,
@@ -70,14 +70,14 @@ test("a table that comes anew tells what is other than before, and nothing where
   await changes.return();
 });
 
-test("whatever characters a row has, it is told", async () => {
+test("rows may contain any characters", async () => {
   const name = "\u2028 \u2029 \u0085 \r";
   const { next, changes } = watching({ [a]: [streaming(state(5, { [name]: dark }))] });
   expect(await next()).toMatchObject({ rows: { [name]: dark } });
   await changes.return();
 });
 
-test("to read a large table takes as much work as it is large", async () => {
+test("parsing a large table takes linear work", async () => {
   const text = state(5, { dark: "x".repeat(70_000) });
   const { next, changes } = watching({ [a]: [streaming(text)] });
   const split = vi.spyOn(String.prototype, "split");
@@ -88,13 +88,13 @@ test("to read a large table takes as much work as it is large", async () => {
   await changes.return();
 });
 
-test("an empty table is told as well", async () => {
+test("an empty table is yielded too", async () => {
   const { next, changes } = watching({ [a]: [streaming(state(1, {}))] });
   expect(await next()).toEqual({ revision: 1, rows: {}, changes: [] });
   await changes.return();
 });
 
-test("a stream on which nothing comes for 25 s is dead", async () => {
+test("a watch reconnects after 25 s without data", async () => {
   const first = streaming(state(5, { dark }), { ends: false });
   const { next, asked, changes } = watching({ [a]: [first], [b]: [streaming(state(6, {}))] });
   await next();
@@ -106,7 +106,7 @@ test("a stream on which nothing comes for 25 s is dead", async () => {
   await changes.return();
 });
 
-test("a refusal ends it", async () => {
+test("a refusal ends a watch", async () => {
   const denied = () => problem(403, "command.denied");
   const { next } = watching({ [a]: [streaming(state(5, {}))], [b]: [denied] });
   await next();

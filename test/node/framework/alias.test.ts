@@ -27,7 +27,7 @@ const alias: Alias = {
   names: { spec: "containerSpec" },
 };
 
-test("names of the schema are translated at any depth, and those that clients gave are not", () => {
+test("schema field names are translated at any depth, and client-chosen names are not", () => {
   const given = {
     spec: { env: { my_path: "a_b", open_ports: "1" }, open_ports: [{ host_port: 1 }] },
     restart: { at_most: 3 },
@@ -42,14 +42,14 @@ test("names of the schema are translated at any depth, and those that clients ga
   expect(body.safeParse(meant).success).toBe(true);
 });
 
-test("what is no object stays, for the schema to refuse", () => {
+test("non-object input is left for the schema to refuse", () => {
   for (const given of [null, 7, "text", [{ spec: 1 }]]) {
     expect(translated(alias, body, given)).toBe(given);
   }
   expect(translated(alias, body, { spec: [null, 7] })).toEqual({ containerSpec: [null, 7] });
 });
 
-test("a service finds its commands by both names, and nothing else", () => {
+test("a command is found by its own route and by its alias, but a query is not", () => {
   const find = commandsOf(boxes, [alias, { route: "POST /read/:id", to: "GET /boxes/:id" }]);
   const own = find("POST /boxes/:id", { spec: 1 });
   expect(own).toMatchObject({ call: { route: "POST /boxes/:id" }, body: { spec: 1 } });
@@ -59,7 +59,7 @@ test("a service finds its commands by both names, and nothing else", () => {
   }
 });
 
-test("what the schema refuses anyway is not translated first", () => {
+test("input that the schema refuses anyway is not translated", () => {
   const fields = Object.fromEntries(Array.from({ length: 101 }, (_, nth) => [`k${nth}`, 1]));
   expect(() => translated(alias, body, { spec: fields })).toThrow("request.invalid");
   expect(translated(alias, body, { by_name: fields })).toEqual({ byName: fields });
@@ -73,7 +73,7 @@ test("what the schema refuses anyway is not translated first", () => {
   expect(translated(alias, body, { restart: deep })).toHaveProperty("restart");
 });
 
-test("a call's own route reads snake_case, but only where it would refuse the names as they are", () => {
+test("a call's own route accepts snake_case only if the names as sent are invalid", () => {
   const given = { container_spec: { env: { my_path: "a" }, open_ports: [{ host_port: 1 }] } };
   expect(readInAnyCase(body, "body", given)).toEqual({
     data: { containerSpec: { env: { my_path: "a" }, openPorts: [{ hostPort: 1 }] } },

@@ -22,14 +22,14 @@ rows
     rows.set("after", rows.get("before") ?? 0);
   });
 
-test("a part that fails takes back what it wrote, and nothing else", async () => {
+test("a failed attempt rolls back only its own writes", async () => {
   const cluster = inMemory([rows]);
   cluster.call("POST /rows");
   await cluster.advance(1_000);
   expect(cluster.call("GET /rows").body).toEqual({ before: 1, after: 1 });
 });
 
-test("one service sets another's timer", async () => {
+test("a service can set another service's timer", async () => {
   const cluster = inMemory([rows, other]);
   cluster.call("POST /later");
   await cluster.advance(0);

@@ -40,7 +40,7 @@ function createLibrary() {
 const titled = (prefix: string, count: number) =>
   Object.fromEntries(Array.from({ length: count }, (_, at) => [`${prefix}${at}`, prefix]));
 
-test("rows written, changed and deleted between two pages are as they are in the end", () => {
+test("a copy ends up correct if rows are written, changed and deleted between two pages", () => {
   const { copy, put, remove, lend, take, rows } = createLibrary();
   put(titled("m", 2_500));
   lend("m1");
@@ -60,7 +60,7 @@ test("rows written, changed and deleted between two pages are as they are in the
   expect(copy.get("books m0")).toBe("and again");
 });
 
-test("large rows come fewer at a time", () => {
+test("pages hold fewer rows if the rows are large", () => {
   const { copy, put, take } = createLibrary();
   for (let at = 0; at < 8; at += 1) put({ [`b${at}`]: "x".repeat(1_000_000) });
   const { key } = take(null);

@@ -30,16 +30,19 @@ test.each<[z.ZodType, unknown, string]>([
   [z.string().refine((text) => text === "a"), "b", '"b" is not accepted'],
   [z.string().min(3, "expected a name"), "b", "expected a name"],
   [z.date(), 4, "Invalid input: expected date, received number"],
-])("%# what was expected is said in our own words, or the author's", (schema, given, said) => {
-  expect(readAs(schema, "body", given)).toEqual({ problems: [`body: ${said}`] });
-});
+])(
+  "%# a validation error says what was expected, in the framework's or the author's words",
+  (schema, given, said) => {
+    expect(readAs(schema, "body", given)).toEqual({ problems: [`body: ${said}`] });
+  },
+);
 
-test("a key that cannot be one is refused in its author's words", () => {
+test("an invalid record key is refused with the author's message", () => {
   const schema = z.record(z.string().min(3, "expected a name"), z.string());
   expect(readAs(schema, "body", { b: "" })).toEqual({ problems: ["body.b: expected a name"] });
 });
 
-test("of many unknown fields the first are named, and how many more there are", () => {
+test("an error names the first unknown fields and counts the rest", () => {
   const given = Object.fromEntries(Array.from({ length: 1_000 }, (_, at) => [`n${at}`, at]));
   expect(readAs(z.strictObject({ on: z.boolean().optional() }), "body", given)).toEqual({
     problems: [
@@ -48,19 +51,19 @@ test("of many unknown fields the first are named, and how many more there are", 
   });
 });
 
-test("of many problems the first are told, and how many more there are", () => {
+test("an error lists the first problems and counts the rest", () => {
   const read = readAs(z.array(z.boolean()), "body", Array(100).fill("x"));
   const problems = "problems" in read ? read.problems : [];
   expect(problems).toHaveLength(21);
   expect(problems.at(-1)).toBe("body: 80 more problems");
 });
 
-test("a long name in the path of a problem is cut", () => {
+test("a long name in a problem's path is truncated", () => {
   const read = readAs(z.record(z.string(), z.boolean()), "body", { ["x".repeat(1_000)]: 1 });
   expect(read).toEqual({ problems: [`body.${"x".repeat(60)}…: expected true or false, got 1`] });
 });
 
-test("each problem says where it is", () => {
+test("each problem includes its path", () => {
   const schema = z.object({
     lots: z.array(z.object({ id: z.string() })),
     by: z.record(z.string(), z.boolean()),

@@ -62,7 +62,7 @@ const deleteFrom = (key: string, end: string) => {
   return etcd({ request_delete_range: create(deleteRangeRequest, range) });
 };
 
-test("what a guarded table holds is the word of its service alone", () => {
+test("a guarded table can be written only by its service", () => {
   const command = callOf("POST /paid/:to", { params: { to: "ann" }, query: null, body: undefined });
   const by = { caller: null, idempotencyKey: null };
   expect(faultOf(encodeRequest(requestFor(bank, command, by)))).toBeNull();

@@ -3,7 +3,7 @@ import { requireCall } from "../../../node/src/framework/rights.ts";
 import { enabledKey, rightsOf } from "../../../node/src/stateMachine/etcd/rights.ts";
 import { bytesOf } from "../../../node/src/store/bytes.ts";
 
-test("with permissions on, strangers may call what is open, and nothing else", () => {
+test("anonymous callers may make only open calls while permissions are on", () => {
   const stranger = rightsOf((key) => (key === enabledKey ? bytesOf("1") : null), null);
   for (const kind of ["command", "query"] as const) {
     const call = (open: boolean) => () =>

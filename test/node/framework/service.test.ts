@@ -11,7 +11,7 @@ import { auctionWith } from "./auction.ts";
 const lot = (id: string) => ({ params: { id } });
 const bid = (by: string, amount: number) => ({ ...lot("7"), body: { by, amount } });
 
-test("a lot closes at its time, and whoever won pays once, however often it is tried", async () => {
+test("an auction closes on time, and the winner pays once despite retries", async () => {
   const paid: (readonly [string, unknown])[] = [];
   const auction = auctionWith((input, id) => {
     paid.push([id, input]);
@@ -42,7 +42,7 @@ test("a lot closes at its time, and whoever won pays once, however often it is t
   expect(cluster.call("GET /lots").body).toEqual({ 7: { closes: 1_005_000, best: 5, by: "ann" } });
 });
 
-test("under one key the first answer comes again, refusals included", () => {
+test("a repeated idempotency key returns the first response, including a refusal", () => {
   const cluster = inMemory([auctionWith(() => undefined)]);
   const early = { ...bid("ann", 5), idempotencyKey: "a" };
   expect(cluster.call("POST /lots/:id/bids", early).status).toBe(404);
@@ -53,7 +53,7 @@ test("under one key the first answer comes again, refusals included", () => {
   expect(cluster.call("POST /lots/:id/bids", second)).toEqual(first);
 });
 
-test("an answer is repeated to who may call still, and the command's code does not run for it", () => {
+test("a repeated command does not run again, and returns its response only if the caller still has permission", () => {
   let ran = 0;
   const orders = service("orders", {}).command("POST /orders", () => {
     ran += 1;
@@ -88,7 +88,7 @@ test("an answer is repeated to who may call still, and the command's code does n
   expect(ran).toBe(1);
 });
 
-test("what throws, or does not end at once, writes nothing", () => {
+test("a command that throws or returns a promise writes nothing", () => {
   const notes = service("notes", { notes: table(z.string()) })
     .command("POST /broken", ({ notes }) => {
       notes.set("a", "x");
@@ -104,7 +104,7 @@ test("what throws, or does not end at once, writes nothing", () => {
   expect(cluster.call("GET /notes").body).toEqual({});
 });
 
-test("rows of an older shape are read by defaults, or by upgrade, and stay as they were written", () => {
+test("rows of an older shape are read through defaults or upgrade, and are not rewritten", () => {
   const shape = z.object({ text: z.string() });
   const before = service("notes", { notes: table(z.object({ note: z.string() })) }).command(
     "PUT /notes/:id",
@@ -121,7 +121,7 @@ test("rows of an older shape are read by defaults, or by upgrade, and stay as th
   expect(cluster.call("GET /later/:id", lot("a")).body).toEqual({ text: "a", stars: 0 });
 });
 
-test("half a character is no row's id", () => {
+test("a row id with a lone surrogate is refused", () => {
   const notes = service("notes", { notes: table(z.int()) })
     .command("POST /notes", { body: z.string() }, ({ notes, body }) => notes.set(body, 1))
     .watch("GET /notes", ({ notes }) => notes);
@@ -134,7 +134,7 @@ test("half a character is no row's id", () => {
   expect(cluster.call("GET /notes").body).toEqual({ "😀": 1 });
 });
 
-test("tables give their rows in order, also while they are changed, and count them", () => {
+test("tables iterate in order, even while they are changed, and count their rows", () => {
   const many = service("many", { rows: table(z.int()) })
     .command("POST /fill", ({ rows }) => {
       for (let at = 0; at < 700; at += 1) rows.set(`${at % 2}/${String(at).padStart(3, "0")}`, at);
@@ -170,11 +170,11 @@ test.each([
     () => service("a", {}).effect("e", z.preprocess(Number, z.int()), async () => 1),
     "a: the effect e: its schema transforms",
   ],
-])("a declaration that cannot be says why (%#)", (declare, why) => {
+])("an invalid declaration throws with the reason (%#)", (declare, why) => {
   expect(declare).toThrow(why);
 });
 
-test("an effect's transaction is sent once, though the effect fails after it", async () => {
+test("an effect's transaction is sent once, even if the effect fails afterwards", async () => {
   const to = `0x${"ab".repeat(20)}`;
   let tries = 0;
   const payer = service("payer", {});
@@ -195,7 +195,7 @@ test("an effect's transaction is sent once, though the effect fails after it", a
   expect(cluster.transactions.map(({ value }) => value).sort()).toEqual(["1", "1", "7", "8"]);
 });
 
-test("what a command leaves behind reads and writes nothing", async () => {
+test("async work left over from a command cannot read or write tables", async () => {
   const left: Promise<string>[] = [];
   const late = service("late", { rows: table(z.int()) });
   late.command("POST /late", ({ rows }) => {
@@ -213,7 +213,7 @@ test("what a command leaves behind reads and writes nothing", async () => {
   expect(cluster.call("GET /late").body).toEqual({});
 });
 
-test("whatever a command throws or writes too much of, it is that call's alone", () => {
+test("a command that throws or writes too much fails only its own call", () => {
   const bad = service("bad", { rows: table(z.string()) })
     .command("POST /bare", () => {
       throw Object.create(null);
@@ -240,7 +240,7 @@ test("whatever a command throws or writes too much of, it is that call's alone",
   expect(cluster.call("GET /bad").body).toEqual({});
 });
 
-test("effects that hang keep no other service's waiting, nor timers, and failures no newcomers", async () => {
+test("hanging or failing effects do not block timers, new effects or other services' effects", async () => {
   const done: string[] = [];
   const fail = async () => {
     throw new Error("the bank is closed");
@@ -282,7 +282,7 @@ test("effects that hang keep no other service's waiting, nor timers, and failure
   expect(done.toSorted()).toEqual(all.toSorted());
 });
 
-test("effects that hang or fail keep no others waiting, and timers go off in their order", async () => {
+test("hanging or failing effects do not block others, and timers fire in order", async () => {
   const done: string[] = [];
   const odd = service("odd", { hits: table(z.int()) });
   const fail = odd.effect("fail", z.int(), async () => {

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { createShares } from "../../../node/src/framework/shares.ts";
 
-test("one address gets half of all places, and gives them back once each", () => {
+test("one address gets at most half of the slots, and releases each once", () => {
   const shares = createShares(8);
   const own = Array.from({ length: 8 }, () => shares.take("a"));
   expect(own.filter((leave) => leave !== null)).toHaveLength(4);
@@ -13,7 +13,7 @@ test("one address gets half of all places, and gives them back once each", () =>
   expect(shares.take("a")).not.toBeNull();
 });
 
-test("where many doors lead to the same places, one address gets half by all of them", () => {
+test("one address gets about half of the slots that several limiters share", () => {
   for (const doors of [1, 2, 4, 6]) {
     const own = Array.from({ length: doors }, () => {
       const shares = createShares(64);

@@ -11,14 +11,14 @@ const bodyOf = (route: string, body: object) => {
   return translated(alias, calls.get(meaningOf(alias, body).to)?.options.body, body);
 };
 
-test("each stands for a route that there is", () => {
+test("every alias points to an existing route", () => {
   const meant = aliases.flatMap((one) => ("to" in one ? [one] : Object.values(one.each)));
   const unknown = meant.map(({ to }) => to).filter((to) => !calls.has(to));
   // The node answers these itself.
   expect(unknown).toEqual(["GET /status", "GET /summary", "GET /peers/stats"]);
 });
 
-test("a job's new status leads to a call, and no other word does", () => {
+test("each job status maps to a call, and other values are refused", () => {
   const alias = aliasOf("PUT /api/jobs/:id/status");
   const lead = (status: unknown) => meaningOf(alias, { status, fence: 7 }).to;
   for (const [status, call] of [
@@ -37,7 +37,7 @@ test("a job's new status leads to a call, and no other word does", () => {
   expect(bodyOf("PUT /api/jobs/:id/status", { status: "expired" })).toBeUndefined();
 });
 
-test("fields that have another name here get it, also in snake_case, and no others do", () => {
+test("aliased field names are translated, also from snake_case, and others are kept", () => {
   const route = "POST /api/tokenomics/vote";
   const asked = { proposal_id: "1", support: "for", constructor: "mine", some_thing: 1 };
   expect(bodyOf(route, asked)).toEqual({
@@ -50,14 +50,14 @@ test("fields that have another name here get it, also in snake_case, and no othe
   expect(device).toEqual({ capabilities: { memoryMb: 1 }, whenIdle: true });
 });
 
-test("one field has one name: a signature doesn't cover in which order they come", () => {
+test("a field sent under two names is refused, because a signature does not cover their order", () => {
   const route = "POST /api/scheduler/jobs";
   const requirements = { memory_mb: 64, memoryMb: 65 };
   expect(() => bodyOf(route, { requirements })).toThrow("request.invalid");
   expect(() => bodyOf(route, { review_seconds: 1, reviewSeconds: 2 })).toThrow("request.invalid");
 });
 
-test("without a fence a creator pauses and resumes, and without a status the call is its own", () => {
+test("a status change without a fence pauses or resumes a job, and a call without a status updates it", () => {
   for (const route of ["PUT /api/jobs/:id/status", "PATCH /api/scheduler/jobs/:id"]) {
     expect(bodyOf(route, { status: "paused" })).toEqual({ paused: true });
     for (const status of ["open", "pending", "running"]) {

@@ -39,7 +39,7 @@ async function turns(count: number): Promise<void> {
   for (let at = 0; at < count; at += 1) await new Promise(setImmediate);
 }
 
-test("a benchmark writes and reads, and leaves its figures alone", async () => {
+test("a benchmark writes and reads, and leaves only its results behind", async () => {
   const { start, shown, keyCount, member } = startMember();
   expect(shown()).toEqual({ running: null, last: null });
   const { id } = (await (await start()).json()) as { readonly id: string };
@@ -56,7 +56,7 @@ test("a benchmark writes and reads, and leaves its figures alone", async () => {
   expect(keyCount()).toBe(0);
 });
 
-test("there is one at a time, and who stops it ends its writes", async () => {
+test("only one benchmark runs at a time, and stopping it ends its writes", async () => {
   const { start, shown, stop, keyCount, state } = startMember();
   const { id } = (await (await start()).json()) as { readonly id: string };
   const second = await start();
@@ -74,7 +74,7 @@ test("there is one at a time, and who stops it ends its writes", async () => {
   expect(stop()).toEqual({ stopped: null });
 });
 
-test("of a member that was lost meanwhile no key is left, and another one can begin", async () => {
+test("a benchmark whose member is lost leaves no keys, and another can start", async () => {
   const { cluster, start, shown, keyCount, state } = startMember();
   await start();
   await expect.poll(keyCount, patience).toBeGreaterThan(0);
@@ -85,7 +85,7 @@ test("of a member that was lost meanwhile no key is left, and another one can be
   expect((await start()).status).toBe(200);
 });
 
-test("it has as many clients as it is told, and the time that it is told", async () => {
+test("a benchmark uses the requested concurrency and duration", async () => {
   const { cluster, start, shown, keyCount, stop } = startMember();
   const answer = await start('{"type": "stress", "duration": 60, "concurrency": 3}');
   expect(await answer.json()).toMatchObject({ lastsMs: 60_000, concurrency: 3 });
@@ -104,7 +104,7 @@ test.each([
   ['{"type": "gentle"}', "body.type: expected"],
   ['{"speed": 1}', "unknown field"],
   ["soon", "expected JSON"],
-])("what it cannot obey is refused, and starts nothing: %s", async (body, why) => {
+])("invalid settings are refused and start nothing: %s", async (body, why) => {
   const { start, shown } = startMember();
   const answer = await start(body);
   expect(await answer.json()).toMatchObject({ status: 400, detail: expect.stringContaining(why) });

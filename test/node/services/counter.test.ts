@@ -4,7 +4,7 @@ import { loneStore } from "../../support/loneStore.ts";
 import { client } from "../http/etcd/client.ts";
 import { fixture } from "../http/fixture.ts";
 
-test("it holds at most what a number holds exactly", async () => {
+test("the counter stops at the largest safe integer", async () => {
   const store = loneStore();
   const [key, value] = ["dstack-cluster/counter", String(Number.MAX_SAFE_INTEGER - 1)];
   const put = { key: btoa(key), value: btoa(value) };

@@ -23,7 +23,7 @@ test.each([...names.map((name) => [[name]]), [names]])(
   },
 );
 
-test("a service that another needs goes only with it", () => {
+test("a service can be disabled only together with those that need it", () => {
   expect(refuseSwitchingOff(names, nothingOutside)).toBeNull();
   expect(refuseSwitchingOff(["workers", "reputation"], nothingOutside)).toMatch(
     /^jobs needs workers/,

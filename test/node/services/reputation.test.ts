@@ -86,7 +86,7 @@ test("a job's id that comes again in a worker's history gets another name, so th
   ]);
 });
 
-test("what was begun for another book is given up, and holds up nothing", async () => {
+test("a write started for another book is abandoned, and blocks nothing", async () => {
   const { register, create, attempt, cluster, written } = openScene();
   register(ann);
   await attempt(ann, create(), 95);
@@ -99,7 +99,7 @@ test("what was begun for another book is given up, and holds up nothing", async 
   }
 });
 
-test("whoever creates a book can ask for the wallet that is to write it", async () => {
+test("the address of the wallet that writes a reputation book can be requested", async () => {
   const { cluster } = openScene();
   const wallet = () => cluster.call("POST /api/v1/reputation/wallet").body;
   expect(wallet()).toEqual({ wallet: null });

@@ -20,7 +20,7 @@ const here = at(deployments, member, noChain);
 const { chainId, contract } = cluster;
 const shop: Owner = { chainId, contract, service: "deployments", owner: "shop" };
 
-test("what is sealed for a deployment opens under its name alone, and for no job", async () => {
+test("variables sealed for a deployment open only under its name, and not for a job", async () => {
   const answer = await (await envKey(here, "deployments")).json();
   const { publicKey, signature } = answer as { publicKey: string; signature: string };
   const word = memberWord("deployments", wordOnKey(shop, publicKey));

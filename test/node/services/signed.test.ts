@@ -22,7 +22,7 @@ const route = "POST /notes/:id/say";
 const place = { params: { id: "7" } };
 const speech = { route: "POST /notes/7/say", body: { text: "hello" }, nonce: 5 };
 
-test("who signs a call speaks, once for each nonce", () => {
+test("a signed call is attributed to its signer, once per nonce", () => {
   const cluster = inMemory([notes]);
   const say = (body: unknown) => cluster.call(route, { ...place, body });
   const body = signCall(ann, cluster.cluster, speech);
@@ -33,7 +33,7 @@ test("who signs a call speaks, once for each nonce", () => {
   expect(say(short)).toMatchObject({ status: 200, body: { text: "hm" } });
 });
 
-test("a signature counts for its call, its place and its address alone", () => {
+test("a signature is valid only for its own call, cluster and address", () => {
   const cluster = inMemory([notes]);
   const domain = cluster.cluster;
   const signed = signCall(ann, domain, speech);
@@ -52,13 +52,13 @@ test("a signature counts for its call, its place and its address alone", () => {
   expect(cluster.call(route, { ...place, body: signed }).status).toBe(200);
 });
 
-test("wallets sign the same", async () => {
+test("signCall produces the same signature as a wallet", async () => {
   const { cluster } = inMemory([notes]);
   const signature = await privateKeyToAccount(ann).signTypedData(typedCall(cluster, speech));
   expect(signCall(ann, cluster, speech).signature).toBe(signature);
 });
 
-test("JSON that means the same has one text, whatever the order of its keys", () => {
+test("canonical JSON does not depend on the order of keys", () => {
   expect(sortedJson({ b: [1, { d: null, c: "é" }], 10: 1, 9: 2, a: undefined })).toBe(
     '{"10":1,"9":2,"b":[1,{"c":"é","d":null}]}',
   );

@@ -14,7 +14,7 @@ const [registration, beat] = ["POST /api/v1/workers/register", "POST /api/v1/wor
 const capabilities = { cpu: 2, memoryMb: 2_048, docker: false, wasm: true };
 const workload = `${"a1".repeat(20)}/${"c0".repeat(32)}`;
 
-test("to be present is a lease, which a sign of life renews", async () => {
+test("a worker's presence is a lease that each heartbeat renews", async () => {
   const { cluster, register, say, get } = createMarket();
   register(ann);
   await cluster.advance(20_000);
@@ -29,7 +29,7 @@ test("to be present is a lease, which a sign of life renews", async () => {
   expect(say(bob, "POST /api/v1/workers/heartbeat").status).toBe(404);
 });
 
-test("a worker that never had a job is forgotten soon", async () => {
+test("a worker that never had a job is deleted soon", async () => {
   const { cluster, register, get } = createMarket();
   const registration = "POST /api/v1/workers/register";
   const capabilities = { cpu: 1, memoryMb: 1, docker: false, wasm: true };
@@ -45,7 +45,7 @@ test("a worker that never had a job is forgotten soon", async () => {
   expect(get(route(annsAddress))).toMatchObject({ reputation: 500 });
 });
 
-test("a device is given jobs while it is free, and has the hours that it was", async () => {
+test("a device gets jobs while it is free, and its free hours are counted", async () => {
   const { cluster, create, say, get } = createMarket();
   say(ann, registration, { capabilities, whenIdle: true });
   const id = create();
@@ -72,7 +72,7 @@ test("a device is given jobs while it is free, and has the hours that it was", a
   expect(byDay.reduce((sum, hours) => sum + hours, 0)).toBeCloseTo(30 / 3_600);
 });
 
-test("a device is taken back by itself alone, and gets no jobs then", async () => {
+test("only a device itself can withdraw, and it then gets no jobs", async () => {
   const { cluster, create, register, say, get } = createMarket();
   say(ann, registration, { capabilities, whenIdle: true });
   register(bob);
@@ -93,7 +93,7 @@ test("a device is taken back by itself alone, and gets no jobs then", async () =
   expect(get(`/api/v1/jobs/${id}`)).toMatchObject({ worker: bobsAddress });
 });
 
-test("a worker that is no device is none in the list, by itself, and for a sign of life", async () => {
+test("the device routes ignore workers that are not devices", async () => {
   const { cluster, register, say, get } = createMarket();
   say(ann, registration, { capabilities, whenIdle: true });
   register(bob);
@@ -116,7 +116,7 @@ test("a worker that is no device is none in the list, by itself, and for a sign 
   expect(foreign).toMatchObject({ status: 403, body: { code: "device.foreign" } });
 });
 
-test("an operator's word makes a worker verified, once, and history says so", () => {
+test("an operator can verify a worker, which is recorded once in its history", () => {
   const { register, call, get } = createMarket();
   register(ann);
   for (const _ of [1, 2]) expect(call(`POST ${route(annsAddress)}/verify`).status).toBe(200);
@@ -132,7 +132,7 @@ test("an operator's word makes a worker verified, once, and history says so", ()
   expect(call(`POST ${route(bobsAddress)}/verify`).status).toBe(404);
 });
 
-test("a workload's quote vouches for its worker as long as that speaks by it", async () => {
+test("a worker is verified while it authenticates with a workload's certificate", async () => {
   const { cluster, call, get } = createMarket();
   let nonce = 0;
   const speak = (route: string, body: object, caller?: string) => {
@@ -155,7 +155,7 @@ test("a workload's quote vouches for its worker as long as that speaks by it", a
   expect(shown()).toMatchObject({ ...vouched, changes: 2 });
 });
 
-test("one that the contract lists no more vouches for nobody, whatever certificate it has", async () => {
+test("a workload that the contract no longer lists verifies no worker, even with a certificate", async () => {
   const roles = new Map([[workload, ["any"]]]);
   const store = loneStore({ rootPassword: "", contractRoles: (name) => roles.get(name) ?? [] });
   const verifiedAt = async (nonce: number) => {
@@ -185,7 +185,7 @@ test("a member is verified by its own attestation", () => {
   });
 });
 
-test("workers are found by what they have; who registers anew keeps what is known of them", () => {
+test("workers can be filtered by capability, and registering again keeps their history", () => {
   const { register, call, get } = createMarket();
   const carl = keyOf("ca");
   register(ann, { gpuModel: "H100", vramMb: 80_000 });
@@ -221,7 +221,7 @@ const announced = {
   contact: "ann@example.org",
 };
 
-test("who registers on the chain is known, and given jobs once it is heard", async () => {
+test("a worker that registers on the chain is listed, and gets jobs after its first heartbeat", async () => {
   const { cluster, tell, create, get, say } = createMarket();
   await tell("WorkerRegistered", announced);
   expect(get(route(annsAddress))).toMatchObject({
@@ -240,7 +240,7 @@ test("who registers on the chain is known, and given jobs once it is heard", asy
   expect(statusOfJob()).toBe("assigned");
 });
 
-test("who registers on the chain is forgotten after a day, unless it was heard", async () => {
+test("a worker that registers on the chain is deleted after a day without a heartbeat", async () => {
   const { cluster, tell, get, say } = createMarket();
   await tell("WorkerRegistered", announced);
   await tell("WorkerRegistered", { ...announced, worker: bobsAddress });
@@ -250,7 +250,7 @@ test("who registers on the chain is forgotten after a day, unless it was heard",
   expect(get("/api/v1/workers")).toMatchObject([{ address: annsAddress }]);
 });
 
-test("who is known and registers on the chain says anew what it has, and stays present", async () => {
+test("a known worker that registers on the chain updates its capabilities and stays active", async () => {
   const { tell, register, call, get } = createMarket();
   register(ann);
   call(`POST ${route(annsAddress)}/verify`);
@@ -264,7 +264,7 @@ test("who is known and registers on the chain says anew what it has, and stays p
   });
 });
 
-test("a registration on the chain that can't be is passed over, and holds up none behind it", async () => {
+test("an invalid registration on the chain is skipped, and does not block later ones", async () => {
   const warn = vi.spyOn(console, "warn").mockReturnValue();
   const { tell, get } = createMarket();
   const capabilities = { ...announced.capabilities, cpu: 0 };

@@ -12,7 +12,7 @@ test.each([
   expect(await cidOf(Buffer.alloc(bytes, "attested "))).toBe(expected);
 });
 
-test("a large file leaves others their turn while it is named", async () => {
+test("computing a large file's CID yields to the event loop", async () => {
   let turns = 0;
   const counting = setInterval(() => {
     turns += 1;

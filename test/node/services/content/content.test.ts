@@ -83,7 +83,7 @@ async function take(member: string, cid: string): Promise<Uint8Array> {
   return new Uint8Array(await response.arrayBuffer());
 }
 
-test("a file is there at every member, and survives who took it", async () => {
+test("a file can be read at every member, and survives losing the first copy", async () => {
   const bytes = Buffer.alloc(5_000_000, "attested ");
   const { cid, copies } = await give(a, bytes);
   expect(copies).toBe(2);
@@ -92,7 +92,7 @@ test("a file is there at every member, and survives who took it", async () => {
   expect(Buffer.from(await take(a, cid)).equals(bytes)).toBe(true);
 });
 
-test("what a host put in a file's place is no file", async () => {
+test("a file that the host has replaced is not served", async () => {
   const { cid } = await give(a, Buffer.from("true"));
   await Promise.all(
     [a, b, c].map(async (member) => {
@@ -107,7 +107,7 @@ test("what a host put in a file's place is no file", async () => {
   expect(Buffer.from(await take(b, cid)).toString()).toBe("true");
 });
 
-test("a row of the table leads to no other folder", async () => {
+test("a table row cannot point outside the content folder", async () => {
   expect(keysThatAre("guarded", [content]).map(({ from }) => String(from))).toContain(
     "dstack-cluster/content/files/",
   );
@@ -122,7 +122,7 @@ test("a row of the table leads to no other folder", async () => {
   await rm(outside);
 });
 
-test("with permissions on, who brings results signs for them, and who knows a CID reads", async () => {
+test("workers upload results with a signature, and anyone can read by CID, while permissions are on", async () => {
   const store = loneStore({ rootPassword: "its hash" });
   const app = createApp({ ...fixture({ store, at: () => at(a) as never }), services: [content] });
   const upload = async (query: string, body = "a result") =>
@@ -150,7 +150,7 @@ test("with permissions on, who brings results signs for them, and who knows a CI
   expect(status).toBe(200);
 });
 
-test("a client that reads slowly is handed part by part, and none that has changed", async () => {
+test("a slow client gets a file part by part, and never a part that has changed", async () => {
   const { cid } = await give(a, Buffer.alloc(2_000_000, "slow "));
   const request = new Request(`http://node/ipfs/${cid}`);
   const asked = { request, params: { cid }, caller: null, refuse, unavailable, requirePermission };
@@ -162,7 +162,7 @@ test("a client that reads slowly is handed part by part, and none that has chang
   await expect(reader.read()).rejects.toThrow("changed");
 });
 
-test("what a full cluster refuses is told so, and stays on no disk", async () => {
+test("an upload over the quota is refused with 413 and is not left on disk", async () => {
   const fullBytes = 4 * 1_024 ** 3;
   const bytes = Buffer.from("one too many");
   // Even the smallest file takes as much space as a block.
@@ -177,7 +177,7 @@ test("what a full cluster refuses is told so, and stays on no disk", async () =>
   cluster.call("POST /taken", { body: fullBytes / 2 });
 });
 
-test("a file that too few members keep is answered with 503, and can be sent again", async () => {
+test("an upload that too few members store returns 503, and can be retried", async () => {
   const here = { ...at(a), ask: async () => expect.unreachable("they are away") };
   const app = createApp({ ...fixture({ at: () => here as never }), services: [content] });
   const upload = () => app.request("/api/v1/content", { method: "POST", body: "for two" });
@@ -193,7 +193,7 @@ test("a file that too few members keep is answered with 503, and can be sent aga
   expect(await (await upload()).json()).toMatchObject({ copies: 2 });
 });
 
-test("files that clients are sending take a bounded part of the memory", async () => {
+test("concurrent uploads use bounded memory", async () => {
   const sent = Promise.withResolvers<Uint8Array>();
   const upload = (bytes: number | string) => {
     const headers = { "content-length": String(bytes) };
@@ -238,7 +238,7 @@ test("an expired file stays known until each holder has deleted it", async () =>
   expect(known()).toEqual([]);
 });
 
-test("a member finds that its copy has changed, and gets another", async () => {
+test("a member detects that its copy is corrupt, and fetches another", async () => {
   const bytes = Buffer.from("whole");
   const { cid } = await give(a, bytes);
   for (const { cid: other } of cluster.call("GET /api/v1/content").body) {
@@ -249,7 +249,7 @@ test("a member finds that its copy has changed, and gets another", async () => {
   expect(await readFile(join(at(a).folder, cid), "utf8")).toBe("whole");
 });
 
-test("a file may be larger than what may wait for all clients together", async () => {
+test("a download may be larger than the limit on unsent bytes for all clients", async () => {
   const bytes = Buffer.alloc(12_000_000, "large ");
   const { cid } = await give(a, bytes);
   const limits = { ...httpLimits, unsentBytesMax: 4_000_000, checkMs: 5 };

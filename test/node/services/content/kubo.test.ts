@@ -26,7 +26,7 @@ function appAtOneMember() {
   return { upload, download: (cid: string) => app.request(`/ipfs/${cid}`) };
 }
 
-test("a Kubo node holds files under the CIDs that they have here", async () => {
+test("a Kubo node stores files under the same CIDs as the cluster", async () => {
   const files = filesAt(kubo.url);
   // If the last part is full, the next one is requested beyond the file's end.
   const bytes = Buffer.alloc(2 * partBytes, "pinned ");
@@ -44,14 +44,14 @@ test("a Kubo node holds files under the CIDs that they have here", async () => {
   expect(added).toContain("chunker=size-262144&max-file-links=174&pin=true");
 });
 
-test("a file is not kept where the Kubo node makes another one of it", async () => {
+test("a write fails if the Kubo node computes another CID", async () => {
   const cid = await cidOf(Buffer.from("one"));
   await expect(filesAt(kubo.url).write(cid, [Buffer.from("two")])).rejects.toThrow(
     `the Kubo node of IPFS_API_URL has not kept ${cid}`,
   );
 });
 
-test("a Kubo node that wants a login gets the one in its URL", async () => {
+test("requests to a Kubo node use the login in its URL", async () => {
   const server = createServer(({ headers }, response) =>
     response.writeHead(headers.authorization === `Basic ${btoa("ann:p@ss")}` ? 200 : 403).end(),
   );
@@ -61,14 +61,14 @@ test("a Kubo node that wants a login gets the one in its URL", async () => {
   await expect(filesAt(`http://127.0.0.1:${port}`).has(cid)).rejects.toThrow("it answers 403");
 });
 
-test("what hands out more than it was asked for has no file", async () => {
+test("a part that is longer than requested counts as missing", async () => {
   const server = createServer((_, response) => response.end(Buffer.alloc(partBytes + 1)));
   const port = await listenLocally(server);
   const cid = await cidOf(Buffer.alloc(partBytes + 1));
   expect(await filesAt(`http://127.0.0.1:${port}`).part(cid, 0)).toBe(null);
 });
 
-test("members keep their files there, and believe nothing that comes back", async () => {
+test("members store files in Kubo, and verify everything that it returns", async () => {
   const { upload, download } = appAtOneMember();
   const bytes = Buffer.alloc(600_000, "pinned ");
   const { cid } = (await (await upload(bytes)).json()) as { cid: string };
@@ -85,7 +85,7 @@ test("members keep their files there, and believe nothing that comes back", asyn
   }
 });
 
-test("while it is away files wait for it, and clients are told so", async () => {
+test("requests return 503 while the Kubo node is unreachable", async () => {
   const { upload, download } = appAtOneMember();
   const { cid } = (await (await upload("kept")).json()) as { cid: string };
   const { pinned, url } = kubo;

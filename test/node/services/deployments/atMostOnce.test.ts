@@ -12,7 +12,7 @@ async function running(its: object = {}) {
   return fleet;
 }
 
-test("of what must run but once, no second one starts before the first is surely over", async () => {
+test("an at-most-once replica is replaced only after it has certainly stopped", async () => {
   const policy = { atMostOnce: true, stopAfterDisconnectMs: 10_000 };
   const fleet = await running({ policy });
   const [first] = fleet.replicas();
@@ -22,7 +22,7 @@ test("of what must run but once, no second one starts before the first is surely
   expect(fleet.replicas()).toMatchObject([{ state: "lost" }, { state: "pending" }]);
 });
 
-test("an update of what must run but once begins when the old one is gone", async () => {
+test("an update of an at-most-once deployment starts the new replica after the old one is gone", async () => {
   const policy = { atMostOnce: true };
   const fleet = await running({ policy });
   await fleet.call("PUT /api/v1/deployments/:name", { image: other, policy });
@@ -31,7 +31,7 @@ test("an update of what must run but once begins when the old one is gone", asyn
   expect(fleet.replicas()).toEqual([expect.objectContaining({ state: "pending" })]);
 });
 
-test("those from before it was to run but once are stopped first: they are bound to less", async () => {
+test("switching to at-most-once stops the existing replicas first", async () => {
   const fleet = await running();
   await fleet.call("PUT /api/v1/deployments/:name", alone);
   expect(fleet.replicas()).toMatchObject([{ wanted: false, state: "stopping" }]);
@@ -57,7 +57,7 @@ async function replaced(its: object = {}) {
   return { ...fleet, lost };
 }
 
-test("it waits for a lost one that nothing ends, and says where that is", async () => {
+test("an at-most-once deployment waits for a lost replica that nothing stops, and names its member", async () => {
   const { lost, members, call, miss, replicas, stopAsked } = await replaced();
   await miss(lost.member, 86_400_000);
   expect(replicas()).toHaveLength(1);
@@ -73,7 +73,7 @@ test("it waits for a lost one that nothing ends, and says where that is", async 
   expect((await call("GET /api/v1/deployments/:name")).body.waiting).toBeNull();
 });
 
-test("a lost one that its member stops by itself is waited for until that is surely over", async () => {
+test("an at-most-once deployment waits until a lost replica has certainly stopped by itself", async () => {
   const policy = { stopAfterDisconnectMs: 10_000 };
   const { lost, miss, replicas } = await replaced({ policy });
   await miss(lost.member, 29_999);
@@ -82,7 +82,7 @@ test("a lost one that its member stops by itself is waited for until that is sur
   expect(replicas()).toMatchObject([{ state: "lost" }, { state: "pending" }]);
 });
 
-test("a machine that is gone for good is waited for until the contract has removed its member", async () => {
+test("an at-most-once deployment waits for a dead machine until the contract removes its member", async () => {
   const { lost, cluster, miss, replicas } = await replaced();
   const roster = cluster.cluster.members as string[];
   const all = [...roster];
@@ -92,7 +92,7 @@ test("a machine that is gone for good is waited for until the contract has remov
   expect(replicas()).toMatchObject([{ state: "pending" }]);
 });
 
-test("of two boots of a member, the first that says anything of a replica has begun it", async () => {
+test("a replica belongs to the first boot of its member that reports on it", async () => {
   const fleet = createFleet();
   await fleet.say();
   await fleet.call("POST /deploy", { name: "web", ...alone });

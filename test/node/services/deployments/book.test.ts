@@ -27,7 +27,7 @@ function emitted(name: "ImageDeployment" | "ReplicasChanged" | "ImageRemoved", .
 
 const image = `ghcr.io/dao/shop@sha256:${"4f".repeat(32)}`;
 
-test("each event of the contract is a change of what runs", () => {
+test("each contract event is parsed into a deployment change", () => {
   const spec = { ports: [{ port: 80 }], env: { KEY: { sealed: "…" } } };
   const deploy = { kind: "deploy", name: "shop", image, replicas: 2 };
   expect(
@@ -49,7 +49,7 @@ test("each event of the contract is a change of what runs", () => {
 });
 
 test.each(["{", "[1]", "null", '"text"', "[".repeat(4_096)])(
-  "a spec that is no object in JSON gives the reason: %.9s",
+  "a spec that is not a JSON object is unreadable, with a reason: %.9s",
   (spec) => {
     expect(onDeploymentBook(emitted("ImageDeployment", "shop", image, 2, spec))).toEqual({
       kind: "unreadable",
@@ -59,7 +59,7 @@ test.each(["{", "[1]", "null", '"text"', "[".repeat(4_096)])(
   },
 );
 
-test("so does an event of which members could not read the values", () => {
+test("an event whose arguments could not be decoded is unreadable, with a reason", () => {
   const event: ChainEvent = { ...place, name: "ImageRemoved", args: null };
   expect(onDeploymentBook(event)).toEqual({
     kind: "unreadable",
@@ -68,7 +68,7 @@ test("so does an event of which members could not read the values", () => {
   });
 });
 
-test("another owner changes nothing of what runs", () => {
+test("an ownership transfer changes no deployment", () => {
   const args = { previousOwner: "0x00", newOwner: "0x01" };
   expect(onDeploymentBook({ ...place, name: "OwnershipTransferred", args })).toBeNull();
   expect(onDeploymentBook({ ...place, name: "toString", args })).toBeNull();

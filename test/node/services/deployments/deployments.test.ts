@@ -20,7 +20,7 @@ async function running(its: object = {}) {
 const those = (replicas: readonly Shown[], state: string) =>
   replicas.filter((each) => each.state === state);
 
-test("replicas go to different members, which say how they are", async () => {
+test("replicas are spread over members, which report their state", async () => {
   const { replicas, members, call } = await running();
   expect(new Set(replicas().map(({ member }) => member))).toEqual(new Set(members));
   expect((await call("GET /api/v1/deployments/:name")).body).toMatchObject({
@@ -29,7 +29,7 @@ test("replicas go to different members, which say how they are", async () => {
   });
 });
 
-test("members are named by their slots wherever they are shown, and by their wallets beside them", async () => {
+test("responses identify members by both slot and wallet", async () => {
   const { members, call } = await running();
   const expected = members.map((member, slot) => ({ slot, member }));
   const seats = (all: readonly object[]) =>
@@ -41,7 +41,7 @@ test("members are named by their slots wherever they are shown, and by their wal
   seats((await call("GET /api/v1/machines")).body);
 });
 
-test("who is to run but once is not kept by a replica that was to run for ever", async () => {
+test("changing the restart policy starts a new generation of replicas", async () => {
   const fleet = await running();
   const before = fleet.replicas().map(({ generation }) => generation);
   const once = { ...threeOf, policy: { restart: "never" } };
@@ -49,7 +49,7 @@ test("who is to run but once is not kept by a replica that was to run for ever",
   expect(before).not.toContain(body.generation);
 });
 
-test("an update stops an old one only when a new one is healthy", async () => {
+test("an update stops an old replica only when a new one is healthy", async () => {
   const fleet = await running();
   await fleet.call("PUT /api/v1/deployments/:name", { ...threeOf, image: other });
   for (let rounds = 0; rounds < 3; rounds += 1) {
@@ -62,7 +62,7 @@ test("an update stops an old one only when a new one is healthy", async () => {
   expect([fleet.replicas().length, generations.size]).toEqual([3, 1]);
 });
 
-test("an image that never gets healthy replaces none that are", async () => {
+test("an image that never becomes healthy replaces no healthy replica", async () => {
   const fleet = await running();
   await fleet.call("PUT /api/v1/deployments/:name", { ...threeOf, image: other });
   await fleet.become("exited", those(fleet.replicas(), "pending"));
@@ -71,7 +71,7 @@ test("an image that never gets healthy replaces none that are", async () => {
   ]);
 });
 
-test("one member with room for one after the other: an old one makes room", async () => {
+test("an update stops an old replica first if there is no room for a new one", async () => {
   const port = { ports: [{ port: 80, published: 8_000 }] };
   const fleet = await running(port);
   await fleet.call("PUT /api/v1/deployments/:name", { ...threeOf, ...port, image: other });
@@ -84,7 +84,7 @@ test("one member with room for one after the other: an old one makes room", asyn
   expect(those(fleet.replicas(), "pending")).toHaveLength(1);
 });
 
-test("what a lost member ran starts elsewhere, and it stops its own when it is back", async () => {
+test("a lost member's replicas start elsewhere, and it stops its own when it returns", async () => {
   const fleet = await running();
   const [lost] = fleet.replicas();
   if (lost === undefined) throw new Error("nothing runs");
@@ -101,7 +101,7 @@ test("what a lost member ran starts elsewhere, and it stops its own when it is b
   expect(fleet.replicas()).toHaveLength(3);
 });
 
-test("who speaks of an older sign of life makes nobody lost", async () => {
+test("a silence report about an older heartbeat marks no member as lost", async () => {
   const fleet = await running();
   const [member = ""] = fleet.members;
   const silent = { [member]: { beat: "an old one", ms: 60_000 } };
@@ -109,7 +109,7 @@ test("who speaks of an older sign of life makes nobody lost", async () => {
   expect(those(fleet.replicas(), "healthy")).toHaveLength(3);
 });
 
-test("fewer of them: those that are not well go first", async () => {
+test("scaling down stops unhealthy replicas first", async () => {
   const fleet = await running();
   const [, ill] = fleet.replicas();
   await fleet.become("exited", ill === undefined ? [] : [ill]);
@@ -119,7 +119,7 @@ test("fewer of them: those that are not well go first", async () => {
   ]);
 });
 
-test("what is ended is stopped by its members", async () => {
+test("members stop the replicas of a removed deployment", async () => {
   const fleet = await running();
   const all = fleet.replicas();
   await fleet.call("DELETE /api/v1/deployments/:name");
@@ -130,7 +130,7 @@ test("what is ended is stopped by its members", async () => {
   );
 });
 
-test("a new one does not show what happened to an older one of its name", async () => {
+test("a new deployment does not show the events of an older one with the same name", async () => {
   const fleet = await running();
   await fleet.call("DELETE /api/v1/deployments/:name");
   await fleet.call("POST /api/v1/deployments", { ...three, replicas: 0 });
@@ -142,7 +142,7 @@ test("a new one does not show what happened to an older one of its name", async 
 test.each([
   ["without an engine", { capacity: null, reason: "it has none" }, "no member can: it has none"],
   ["too small", { capacity: { cpu: 4, memoryMb: 100 } }, "nobody has 256 MB of memory"],
-])("members %s: what waits says why", async (_, sign, why) => {
+])("a deployment reports why it waits on members %s", async (_, sign, why) => {
   const fleet = createFleet();
   await fleet.say(sign);
   await fleet.call("POST /api/v1/deployments", three);
@@ -152,7 +152,7 @@ test.each([
   expect(fleet.replicas()).toHaveLength(3);
 });
 
-test("a tag is looked up once: what it stands for later changes nothing", async () => {
+test("a tag is resolved once, and later changes to it are ignored", async () => {
   const fleet = createFleet();
   await fleet.say();
   await fleet.call("POST /api/v1/deployments", { ...three, image: "web:1" });
@@ -165,7 +165,7 @@ test("a tag is looked up once: what it stands for later changes nothing", async 
   expect(fleet.replicas()).toHaveLength(3);
 });
 
-test("a plan says what would come, and changes nothing", async () => {
+test("a plan lists the replicas that would start and stop, and changes nothing", async () => {
   const fleet = await running();
   const { body } = await fleet.call("POST /api/v1/deployments/:name/plan", { image, replicas: 5 });
   const start = fleet.members.map((member, slot) => ({
@@ -179,7 +179,7 @@ test("a plan says what would come, and changes nothing", async () => {
   expect(fleet.replicas()).toHaveLength(3);
 });
 
-test("members that keep their capacity sealed are given what they have room for, and no more", async () => {
+test("members with sealed capacity get only as many replicas as fit", async () => {
   const fleet = createFleet();
   const secret = await fleet.cluster
     .at(deployments, fleet.members[0] ?? "", rpc)
@@ -198,14 +198,14 @@ test("members that keep their capacity sealed are given what they have room for,
   expect((await fleet.call("GET /api/v1/deployments/:name")).body.waiting).toContain("has room");
 });
 
-test("where others reach the members, nobody has anything run without signing in", () => {
+test("anonymous deployments are refused if the members are reachable from other machines", () => {
   const { cluster } = createFleet();
   const body = { image };
   expect(cluster.call("POST /deploy", { body }).body.code).toBe("deployment.anonymous");
   expect(cluster.call("POST /deploy", { body, caller: "ann" }).status).toBe(200);
 });
 
-test("of what runs already, what is not said stays", async () => {
+test("redeploying keeps the settings that are left out", async () => {
   const fleet = await running({ env: { A: "1" }, ports: [{ port: 80 }] });
   const { body } = await fleet.call("POST /deploy", { name: "web", image: other });
   const spec = { replicas: 3, env: { A: "1" }, ports: [{ port: 80 }], image: other };
@@ -213,7 +213,7 @@ test("of what runs already, what is not said stays", async () => {
   expect((await fleet.call("POST /deploy", { image: "env-key" })).body.name).toBe("app");
 });
 
-test("of its groups a field can be said alone, and a check may ask a port that is there", async () => {
+test("redeploying can set one field of a group, and a health check can use an existing port", async () => {
   const fleet = await running({ resources: { cpu: 2, memoryMb: 64 }, ports: [{ port: 80 }] });
   const health = { kind: "tcp", port: 80 };
   const said = { name: "web", image, resources: { cpu: 1 }, health };
@@ -222,7 +222,7 @@ test("of its groups a field can be said alone, and a check may ask a port that i
   expect([status, body]).toMatchObject([200, { spec }]);
 });
 
-test("a rollback has what ran before the last update run again, as many as there are by now", async () => {
+test("a rollback runs the previous version with the current number of replicas", async () => {
   const fleet = await running({ env: { VERSION: "1" } });
   const rollBack = () => fleet.call("POST /api/v1/deployments/:name/rollback");
   const refused = await rollBack();
@@ -240,7 +240,7 @@ test("a rollback has what ran before the last update run again, as many as there
   expect((await rollBack()).body.spec).toMatchObject({ ...update, replicas: 2 });
 });
 
-test("a rollback to a tag is one to what it stood for then", async () => {
+test("a rollback to a tag uses the image that the tag resolved to then", async () => {
   const fleet = createFleet();
   await fleet.say();
   const { generation } = (await fleet.call("POST /deploy", { name: "web", image: "web:1" })).body;
@@ -251,7 +251,7 @@ test("a rollback to a tag is one to what it stood for then", async () => {
   expect(body).toMatchObject({ image });
 });
 
-test("what members say of a failure may be long, and break off within a character", async () => {
+test("a long failure reason is truncated safely, even within a character", async () => {
   const fleet = await running();
   const [first] = fleet.replicas();
   const reason = shortened(`${"x".repeat(999)}😀`);

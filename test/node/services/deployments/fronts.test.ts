@@ -26,7 +26,7 @@ async function startWeb() {
   return { ...fleet, front };
 }
 
-test("healthy replicas take turns, and the others follow as second choices", async () => {
+test("a front routes to healthy replicas in turn, with the others as fallbacks", async () => {
   const { front, replicas, become } = await startWeb();
   expect(routesTo(front(), 0)).toEqual([]);
   const healthy = replicas().slice(0, 2);
@@ -49,7 +49,7 @@ test("a replica gets no more connections once it is asked to stop, or its member
   expect(routesTo(front(), 0)).toEqual([left]);
 });
 
-test("while an update changes the port, each replica is reached at its own", async () => {
+test("a front reaches each replica at its own port while an update changes the port", async () => {
   const { front, call, become, replicas } = await startWeb();
   await become("healthy");
   const old = new Set(replicas().map(({ id }) => id));
@@ -88,7 +88,7 @@ test.each([
   ]);
 });
 
-test("a rollback takes no port that another deployment has by now, and a plan says so too", async () => {
+test("a rollback or plan is refused if another deployment now has its front port", async () => {
   const { call, become } = await startWeb();
   await become("healthy");
   await call("PUT /api/v1/deployments/:name", { image });
@@ -113,7 +113,7 @@ test.each([
   expect(events.match(/(?<=closed the front )\d+/g)?.map(Number) ?? []).toEqual(closed);
 });
 
-test("members without FRONT_PORTS say that a front needs it", async () => {
+test("a front is refused on members without FRONT_PORTS", async () => {
   const { status, body } = await createFleet().call("POST /deploy", serving(80));
   expect([status, body.detail]).toEqual([409, expect.stringContaining("FRONT_PORTS=9000-9009")]);
 });

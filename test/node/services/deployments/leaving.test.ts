@@ -35,7 +35,7 @@ async function running(its: object = {}) {
   };
 }
 
-test("what a departing member runs ends when another one has taken over, and it is given no more", async () => {
+test("a departing member's replicas stop once their replacements are healthy, and it gets no new ones", async () => {
   const { first, others, replicas, become, depart, call } = await running();
   await depart();
   const [old, next] = replicas();
@@ -47,7 +47,7 @@ test("what a departing member runs ends when another one has taken over, and it 
   expect(replicas().filter(({ member }) => member === first.member)).toHaveLength(1);
 });
 
-test("what a removed member ran starts elsewhere at once", async () => {
+test("a removed member's replicas start elsewhere immediately", async () => {
   const { first, others, replicas, beRemoved } = await running();
   await beRemoved();
   const [next] = replicas().filter(({ state }) => state !== "lost");
@@ -55,7 +55,7 @@ test("what a removed member ran starts elsewhere at once", async () => {
   expect(others).toContain(next?.member);
 });
 
-test("what must run but once starts elsewhere when it has ended at the member that leaves", async () => {
+test("an at-most-once replica moves off a departing member only after it has stopped there", async () => {
   const { replicas, stopAsked, depart } = await running({ policy: { atMostOnce: true } });
   await depart();
   expect(replicas()).toMatchObject([{ state: "stopping" }]);
@@ -63,7 +63,7 @@ test("what must run but once starts elsewhere when it has ended at the member th
   expect(replicas()).toMatchObject([{ state: "pending" }]);
 });
 
-test("what must run but once is waited for where its member was removed before it said so", async () => {
+test("an at-most-once replica is waited for if its member was removed before reporting it stopped", async () => {
   const { first, replicas, beRemoved, miss } = await running({ policy: { atMostOnce: true } });
   await beRemoved();
   expect(replicas()).toMatchObject([{ id: first.id, state: "healthy" }]);
@@ -71,7 +71,7 @@ test("what must run but once is waited for where its member was removed before i
   expect(replicas().at(-1)).toMatchObject({ state: "pending" });
 });
 
-test("a task that is done stays so when its member leaves", async () => {
+test("a finished task is not rerun when its member leaves", async () => {
   const { first, replicas, become, depart, beRemoved } = await running({
     policy: { restart: "never" },
   });

@@ -7,7 +7,7 @@ const report = { report: "sign", schema: sign };
 const quiet = { reason: null, sealed: null, replicas: {}, gone: [], images: {}, silent: {} };
 const capacity = { cpu: 4, memoryMb: 1_000 };
 
-test("it is told what each member has, what of it is given out, and who is out of touch", async () => {
+test("the machine list shows each member's capacity, its usage, and whether it is lost", async () => {
   const cluster = inMemory([deployments]);
   const [first = "", second = "", third = ""] = cluster.cluster.members;
   cluster.report(report, { ...quiet, beat: "a/1", capacity }, [first, second]);

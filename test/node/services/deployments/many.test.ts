@@ -16,7 +16,7 @@ async function waitingFor(count: number, its: object) {
   return fleet;
 }
 
-test("what waits, however much it is, does not keep lost replicas from being replaced", async () => {
+test("many waiting deployments do not keep lost replicas from being replaced", async () => {
   const env = { A: "x".repeat(60_000), B: "x".repeat(60_000) };
   const fleet = await waitingFor(65, { ...big, env });
   const [lost] = fleet.replicas();
@@ -27,7 +27,7 @@ test("what waits, however much it is, does not keep lost replicas from being rep
   expect(body.waiting).toContain("nobody has 1000000 MB");
 });
 
-test("what one entry of the log cannot hold comes in the next ones", async () => {
+test("changes that do not fit into one log entry follow in the next ones", async () => {
   const fleet = createFleet();
   const { members, replicas } = fleet;
   const [member = ""] = members;
@@ -54,7 +54,7 @@ test("what one entry of the log cannot hold comes in the next ones", async () =>
   expect([states.length, new Set(states)]).toEqual([700, new Set(["stopping"])]);
 });
 
-test("as many tags as were looked up are taken in, some at a time", async () => {
+test("many resolved tags are stored in batches", async () => {
   const env = { A: "x".repeat(60_000), B: "x".repeat(60_000) };
   const fleet = await waitingFor(65, { ...big, image: "web:1", env });
   type Shown = { name: string; generation: number; image: string | null };

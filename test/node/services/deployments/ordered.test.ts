@@ -3,7 +3,7 @@ import { createFleet, image } from "./fleet.ts";
 
 const three = { name: "web", image, replicas: 3 };
 
-test("a contract has things run, and what the chain takes back never was", async () => {
+test("contract events change deployments, and reverted events are undone", async () => {
   const fleet = createFleet();
   await fleet.say();
   const event = (name: string, args: object) => fleet.call("POST /events", { name, args });
@@ -31,7 +31,7 @@ test.each([
   ["taken over", deploys, true],
   ["removed", removes, true],
 ])(
-  "what users made of a deployment that was %s stays when the chain takes that back",
+  "a user's change to a deployment that was %s survives the chain reverting that event",
   async (_, order, isThere) => {
     const fleet = createFleet();
     await fleet.say();
@@ -50,7 +50,7 @@ test.each([
   },
 );
 
-test("what a user removed stays away when the chain takes back what a contract had made of it", async () => {
+test("a deployment that a user removed stays removed when the chain reverts the contract's change to it", async () => {
   const fleet = createFleet();
   await fleet.call("POST /deploy", { name: "web", image });
   await fleet.call("POST /events", deploys);

@@ -8,7 +8,7 @@ function watched() {
   return { ...fleet, shown: async () => (await fleet.call("GET /api/v1/deployments/:name")).body };
 }
 
-test("a tag that no member can look up says so, until one has an engine", async () => {
+test("a deployment reports that no member can resolve its tag, until one has an engine", async () => {
   const { call, say, members, shown } = watched();
   await call("POST /deploy", { image: "web:1" });
   const reason = "it has no container engine (DOCKER_SOCKET)";
@@ -20,7 +20,7 @@ test("a tag that no member can look up says so, until one has an engine", async 
   expect((await shown()).waiting).toBeNull();
 });
 
-test("a replica without room is told what it needs, and what is free where", async () => {
+test("a deployment without room reports what it needs and what is free at each member", async () => {
   const { call, say, shown } = watched();
   await say();
   await call("POST /deploy", { image, replicas: 4, resources: { cpu: 2.5 } });
@@ -53,7 +53,7 @@ test.each([
   ["binpack", "binpack: ", 1],
   ["pareto", "pareto: ", 2],
 ])(
-  "the operator's strategy %s places them, and each replica says so",
+  "replicas are placed by the operator's strategy %s, and each names it",
   async (strategy, why, memberCount) => {
     const { call, say, replicas } = watched();
     await say();

@@ -11,11 +11,11 @@ test.each([
   ["registry.example/web:1", "registry.example"],
   ["localhost/web", "localhost"],
   ["127.0.0.1:5000/shop/web@sha256:11", "127.0.0.1:5000"],
-])("%s comes from %s", (image, registry) => {
+])("the registry of %s is %s", (image, registry) => {
   expect(registryOf(image)).toBe(registry);
 });
 
-test("a login is shown to the registry that it was sealed for, and to no other", async () => {
+test("a login is sent only to the registry that it was sealed for", async () => {
   const chain = { chainId: 31_337, contract: `0x${"c".repeat(40)}`, confirmations: 1 };
   const at = { chain, secret: async () => "11".repeat(32), sign: () => "" };
   const { publicKey } = (await (await envKey(at, "deployments")).json()) as { publicKey: string };

@@ -14,7 +14,7 @@ const publicKey = publicKeyOf(secret);
 const amountMax = 2 ** 24;
 const amount = fc.integer({ min: 0, max: amountMax });
 
-test("what is sealed opens as what deployments have left of it, or as how much too much they took", async () => {
+test("a sealed amount opens to the remainder after subtractions, even if negative", async () => {
   await fc.assert(
     fc.asyncProperty(amount, amount, amount, async (total, taken, given) => {
       const left = add(subtract(sealAmount(publicKey, total), taken), given);
@@ -29,7 +29,7 @@ test("what is sealed opens as what deployments have left of it, or as how much t
 
 // Amounts up to 16,384 are in a table. 32,769 is a giant step.
 test.each([0, 1, 16_384, 16_385, 32_768, 32_769, 32_770, 65_538, 512 * 32_769, amountMax])(
-  "%i opens, above 0 and below",
+  "the amount %i opens, both positive and negative",
   async (edge) => {
     const nothing = sealAmount(publicKey, 0);
     expect(await open(secret, add(nothing, edge))).toBe(edge);
@@ -37,25 +37,25 @@ test.each([0, 1, 16_384, 16_385, 32_768, 32_769, 32_770, 65_538, 512 * 32_769, a
   },
 );
 
-test("what is far beyond all capacity, or another cluster's, opens as nothing", async () => {
+test("an amount that is out of range, or sealed to another key, opens as null", async () => {
   const sealed = sealAmount(publicKey, 4_096);
   expect(await open(secret, add(sealed, 2 * amountMax))).toBeNull();
   expect(await open(secret, subtract(sealed, 2 * amountMax))).toBeNull();
   expect(await open("5f".repeat(32), sealed)).toBeNull();
 });
 
-test("the same amount is never sealed to the same text", () => {
+test("sealing the same amount twice gives different ciphertexts", () => {
   const [one, other] = [sealAmount(publicKey, 7), sealAmount(publicKey, 7)];
   expect(one.slice(0, 66)).not.toBe(other.slice(0, 66));
   expect(one.slice(66)).not.toBe(other.slice(66));
 });
 
-test("a secret beyond the curve's order is a key as well", async () => {
+test("a secret above the curve's order is a valid key", async () => {
   const highest = "ff".repeat(32);
   expect(await open(highest, sealAmount(publicKeyOf(highest), 12))).toBe(12);
 });
 
-test("only whole numbers that can be found again are sealed", () => {
+test("only whole numbers within the range can be sealed", () => {
   for (const wrong of [-1, 0.5, amountMax + 1, Number.NaN]) {
     expect(() => sealAmount(publicKey, wrong)).toThrow(
       "expected a whole number from 0 to 16777216",
@@ -64,7 +64,7 @@ test("only whole numbers that can be found again are sealed", () => {
   expect(() => subtract(sealAmount(publicKey, 1), 0.5)).toThrow("not an integer");
 });
 
-test("texts that are no sealed amounts are refused", async () => {
+test("malformed sealed amounts are refused", async () => {
   const sealed = sealAmount(publicKey, 1);
   for (const wrong of ["", sealed.slice(66), sealed.toUpperCase(), `${sealed}00`, `04${sealed}`]) {
     expect(sealedAmount.safeParse(wrong).success).toBe(false);

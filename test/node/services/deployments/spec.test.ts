@@ -26,7 +26,7 @@ test.each([
   [{ image, health: { kind: "tcp", port: 80 } }, "expected one of the ports"],
   [{ image, health: { kind: "http", port: 80, path: "/a b" } }, "without spaces"],
   [{ image, env: Object.fromEntries([...Array(501).keys()].map((n) => [n, ""])) }, "at most 500"],
-])("refused: %j", async (body, why) => {
+])("an invalid spec is refused: %j", async (body, why) => {
   const answer = await createFleet().call("POST /deploy", body);
   expect(answer.status).toBe(400);
   expect(JSON.stringify(answer.body)).toContain(why);
@@ -36,7 +36,7 @@ const long = "x".repeat(16_000);
 test.each([
   ["command", { command: [long, long, long] }, "command: expected at most 32768 bytes"],
   ["env", { env: { A: long.repeat(4), B: long.repeat(4), C: long } }, "expected at most 131072"],
-])("neither a user nor a contract has something run with a very long %s", async (_, its, why) => {
+])("a spec with a very long %s is refused, from a user or a contract", async (_, its, why) => {
   const fleet = createFleet();
   const body = { ...three, ...its };
   for (const route of ["POST /deploy", "POST /api/v1/deployments"]) {

@@ -25,7 +25,7 @@ async function stuck(its: object = {}, update: object = { image: imageOf("2") })
 const statesOf = (replicas: readonly Shown[]) => replicas.map(({ state }) => state);
 const wantedOf = (replicas: readonly Shown[]) => replicas.filter(({ wanted }) => wanted).length;
 
-test("an old one that is ill for a moment is not replaced before a new one is healthy", async () => {
+test("a briefly unhealthy old replica is not replaced before a new one is healthy", async () => {
   const { become, ofOld, ofNew } = await stuck();
   for (const state of ["unhealthy", "exited"] as const) {
     await become(state, ofOld());
@@ -35,7 +35,7 @@ test("an old one that is ill for a moment is not replaced before a new one is he
   expect([wantedOf(ofOld()), wantedOf(ofNew())]).toEqual([0, 1]);
 });
 
-test("nobody makes way for what would find no room then either, and what is lost is replaced", async () => {
+test("old replicas are not stopped if the new one would still not fit, and lost ones are replaced", async () => {
   const resources = { memoryMb: 1_000_000 };
   const { call, miss, old, ofOld, ofNew } = await stuck({}, { image: imageOf("2"), resources });
   expect([wantedOf(ofOld()), ofNew().length]).toEqual([1, 0]);
@@ -44,7 +44,7 @@ test("nobody makes way for what would find no room then either, and what is lost
   expect(statesOf(ofOld())).toEqual(["lost", "pending"]);
 });
 
-test("as many may be away as the owner says, and those that are ill go first", async () => {
+test("an update stops up to maxUnavailable replicas, unhealthy ones first", async () => {
   const its = { replicas: 3, update: { maxUnavailable: 1 } };
   const fleet = await stuck(its, { image: "web:2" });
   const [, ill] = fleet.old;
@@ -57,7 +57,7 @@ test("as many may be away as the owner says, and those that are ill go first", a
 test.each([
   ["never gets healthy", { image: imageOf("2") }],
   ["cannot be found", { image: "nosuch:2" }],
-])("what is lost of the old ones starts elsewhere while the new image %s", async (_, update) => {
+])("lost old replicas restart elsewhere while the new image %s", async (_, update) => {
   const { become, miss, old, ofOld, ofNew } = await stuck({ replicas: 2 }, update);
   const count = ofNew().length;
   await miss(old[0]?.member ?? "", 10_000);
@@ -66,14 +66,14 @@ test.each([
   expect([wantedOf(ofOld()), ofNew().length]).toEqual([2, count]);
 });
 
-test("one that must run but once is replaced while its next image cannot be found", async () => {
+test("a lost at-most-once replica is replaced while its next image cannot be resolved", async () => {
   const policy = { atMostOnce: true, stopAfterDisconnectMs: 10_000 };
   const { miss, old, ofOld } = await stuck({ policy }, { image: "nosuch:2" });
   await miss(old[0]?.member ?? "", 30_000);
   expect(statesOf(ofOld())).toEqual(["lost", "pending"]);
 });
 
-test("another number of replicas is one of those that run, until the new ones can", async () => {
+test("scaling during a stuck update applies to the old version", async () => {
   const { call, ofOld } = await stuck();
   await call("PATCH /api/v1/deployments/:name", { replicas: 3 });
   expect(wantedOf(ofOld())).toBe(3);
@@ -81,12 +81,12 @@ test("another number of replicas is one of those that run, until the new ones ca
   expect(wantedOf(ofOld())).toBe(1);
 });
 
-test("what had no replicas gets none by an update to something else", async () => {
+test("updating a deployment with no replicas starts none of the old version", async () => {
   const { ofOld, ofNew } = await stuck({ replicas: 0 }, { image: imageOf("2"), replicas: 1 });
   expect([wantedOf(ofOld()), wantedOf(ofNew())]).toEqual([0, 1]);
 });
 
-test("once a new one was healthy, what is lost is replaced by new ones alone", async () => {
+test("lost replicas are replaced by the new version once it has been healthy", async () => {
   const { become, miss, stopAsked, ofOld, ofNew } = await stuck();
   await become("healthy", ofNew());
   await stopAsked();
@@ -94,7 +94,7 @@ test("once a new one was healthy, what is lost is replaced by new ones alone", a
   expect([ofOld().length, statesOf(ofNew())]).toEqual([0, ["lost", "pending"]]);
 });
 
-test("members know what the old ones are made by, however many updates have failed since", async () => {
+test("the old replicas' spec stays available after several failed updates", async () => {
   const { cluster, members, deploy, generation } = await stuck();
   await deploy({ image: "nosuch:3", health: { kind: "exec", command: ["true"] } });
   const at = cluster.at(deployments, members[0] ?? "", async () => null);
@@ -102,7 +102,7 @@ test("members know what the old ones are made by, however many updates have fail
   expect(version).toMatchObject({ image, generation, spec: { image, health: null } });
 });
 
-test("a rollback leads to the last version that was healthy, and keeps what still runs of it", async () => {
+test("a rollback returns to the last healthy version, and keeps its running replicas", async () => {
   const { call, deploy, old, replicas, stopAsked } = await stuck({ replicas: 2 });
   await deploy({ image: "nosuch:3" });
   expect((await call("GET /api/v1/deployments/:name")).body.formerImage).toBe(image);

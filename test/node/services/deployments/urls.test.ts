@@ -17,7 +17,7 @@ test.each([
   expect(urlFor(endpoint, 32_768)).toBe(url);
 });
 
-test("a port at which a member of the same machine answers clients or peers is not published", () => {
+test("a port that a member on the same machine uses for clients or peers cannot be published", () => {
   const addresses = ["127.0.0.1:8081", "127.0.0.1:8082", "127.0.0.1:8281", "node.example:8083"];
   const publish = (...ports: number[]) => expectFree("http://127.0.0.1:8081", ports, addresses);
   expect(() => publish(8080, 8082)).toThrow("port 8082 is a member's own");

@@ -43,7 +43,7 @@ test("after the rollback of a broken version, the next one goes further back", a
   expect(await rollBack()).toMatchObject({ image: imageOf(1), formerImage: imageOf(2) });
 });
 
-test("any listed version can be taken, keeps its number, and replaces the running one once healthy", async () => {
+test("a rollback to any listed version keeps its number, and replaces the running one once healthy", async () => {
   const { cluster, replicas, settle, versions, rollBackTo } = await history(3);
   expect(rollBackTo("1").body.image).toBe(imageOf(1));
   await cluster.advance(0);
@@ -65,7 +65,7 @@ test("a version has the settings with which it ran last", async () => {
   expect(rollBackTo("1").body.spec.spread).toBe("require");
 });
 
-test("ten versions are kept, and another number is refused with those that are", async () => {
+test("ten versions are kept, and an unknown number is refused with the valid ones", async () => {
   const { versions, rollBackTo } = await history(12);
   expect((await versions()).map(({ number }) => number)).toEqual([12, 11, 10, 9, 8, 7, 6, 5, 4, 3]);
   expect(rollBackTo("2")).toMatchObject({
@@ -74,7 +74,7 @@ test("ten versions are kept, and another number is refused with those that are",
   });
 });
 
-test("scaling makes no version, and a removed deployment leaves none", async () => {
+test("scaling creates no version, and removing a deployment deletes its versions", async () => {
   const { call, deploy, versions } = await history(2);
   await call("PATCH /api/v1/deployments/:name", { replicas: 2 });
   expect(await versions()).toHaveLength(2);

@@ -38,7 +38,7 @@ async function running(replicas: number) {
   };
 }
 
-test("whatever is updated and scaled, so many replicas always have the same volumes", async () => {
+test("replicas keep the same volumes through any sequence of updates and scaling", async () => {
   const change = fc.record({ replicas: fc.nat(3), version: fc.nat(2) });
   const property = fc.asyncProperty(fc.array(change, { maxLength: 6 }), async (changes) => {
     const fleet = await running(1);
@@ -57,7 +57,7 @@ test("whatever is updated and scaled, so many replicas always have the same volu
   await fc.assert(property, { seed: 1, numRuns: 12 });
 });
 
-test("an update ends one replica at a time", async () => {
+test("an update stops one replica at a time", async () => {
   const { deploy, replicas } = await running(3);
   await deploy({ env: { VERSION: "2" } });
   expect(
@@ -67,7 +67,7 @@ test("an update ends one replica at a time", async () => {
   ).toEqual(["healthy", "healthy", "stopping"]);
 });
 
-test("an update goes on beside the replicas of other deployments", async () => {
+test("an update proceeds beside the replicas of other deployments", async () => {
   const { call, deploy, settle, replicas, shown } = await running(1);
   await call("POST /deploy", { name: "shop", image, replicas: 3 });
   await deploy({ env: { VERSION: "2" } });
@@ -75,7 +75,7 @@ test("an update goes on beside the replicas of other deployments", async () => {
   expect(replicas()).toMatchObject([{ generation: (await shown()).generation }]);
 });
 
-test("a replica stays with a silent member, and no update ends another one meanwhile", async () => {
+test("a replica stays with a silent member, and no update stops another one meanwhile", async () => {
   const { deploy, miss, say, replicas, shown } = await running(2);
   const before = replicas();
   await miss(before[0]?.member ?? "", 3_600_000);
@@ -91,7 +91,7 @@ test("a replica stays with a silent member, and no update ends another one meanw
   expect((await shown()).waiting).toContain("which is silent");
 });
 
-test("it begins elsewhere, and empty, only if the volume's removal is forced", async () => {
+test("a replica starts elsewhere with an empty volume only if the volume's removal is forced", async () => {
   const { miss, say, listed, replicas, removeVolume } = await running(1);
   const [{ id, member } = { id: "", member: "" }] = listed();
   await miss(member, 10_000);
@@ -127,7 +127,7 @@ test.each([
   [{ volumes, update: { maxUnavailable: 0 } }, "maxUnavailable above 0"],
   [{ volumes: [{ name: "../a", path: "/data" }] }, "expected at most 40 letters"],
   [{ volumes: [{ name: "a", path: "/x/../proc" }] }, "volumes: expected folders without"],
-])("refused: %j", async (its, why) => {
+])("invalid volumes are refused: %j", async (its, why) => {
   const { status, body } = await createFleet().call("POST /deploy", { image, ...its });
   expect([status, body.detail]).toEqual([400, expect.stringContaining(why)]);
 });

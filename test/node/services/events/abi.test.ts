@@ -23,13 +23,13 @@ function shorten(calls: readonly `0x${string}`[], name: string, text: string) {
   return AbiParameters.decode(types, short as `0x${string}`);
 }
 
-test("a long text is cut, and all else stays", () => {
+test("a long text is truncated, and the other arguments are kept", () => {
   expect(shorten(["0x12"], "one", "x".repeat(260_000))).toEqual([
     ...[by, ["0x12"], [{ name: "one", hash }], "x".repeat(4_096)],
   ]);
 });
 
-test("many and long items are cut as far as it takes", () => {
+test("long lists and items are truncated as far as needed", () => {
   const call = `0x${"12".repeat(300)}` as const;
   const short = `0x${"12".repeat(256)}`;
   const calls = Array.from({ length: 2_000 }, () => call);
@@ -38,13 +38,13 @@ test("many and long items are cut as far as it takes", () => {
   ]);
 });
 
-test("nothing is made of what is no such event", () => {
+test("truncating data that does not match the event returns empty data", () => {
   expect(shortened(proposed, { topics: [], data: `0x${"ff".repeat(300_000)}` }, lengthMax)).toBe(
     "0x",
   );
 });
 
-test("what leads to the same bytes again and again is read as no such event", () => {
+test("data with overlapping offsets is treated as a mismatch", () => {
   const event = "event Said(bytes[] parts)";
   const [topic = ""] = Object.keys(eventsByTopic([event]));
   const word = (value: number) => value.toString(16).padStart(64, "0");
@@ -81,7 +81,7 @@ const whole: fc.Arbitrary<{ type: string; value: unknown }> = fc.letrec((tie) =>
   ),
 })).one as never;
 
-test("whatever is encoded as Solidity does is read", () => {
+test("any data encoded as Solidity does passes the overlap check", () => {
   fc.assert(
     fc.property(fc.array(whole, { minLength: 1, maxLength: 3 }), (parts) => {
       const types = AbiParameters.from(parts.map(({ type }, at) => `${type} a${at}`).join(", "));

@@ -53,7 +53,7 @@ function begin() {
   };
 }
 
-test("one that fails or takes too long is passed over, which is told", async () => {
+test("an event whose handler fails or times out is skipped and listed", async () => {
   const { chain, cluster, look, get } = begin();
   chain.mine([1]);
   chain.mine([unlucky, 2, endless, 3]);
@@ -78,7 +78,7 @@ test("one that fails or takes too long is passed over, which is told", async () 
   expect(taken).toEqual(["3 reverted: 2", "5 reverted: 3"]);
 });
 
-test("of long ones the start stays, and of many the last", async () => {
+test("long events are truncated, and only the newest events are kept", async () => {
   const { chain, cluster, look, get } = begin();
   chain.mine([1]);
   await look();
@@ -92,7 +92,7 @@ test("of long ones the start stays, and of many the last", async () => {
   expect(others).toEqual([]);
 });
 
-test("a service that is switched off still finds the events that it has not had", async () => {
+test("events are kept for a disabled service until it has handled them", async () => {
   keepEventsFor(["absent"]);
   const { chain, cluster, look, get } = begin();
   chain.mine([1]);
@@ -106,7 +106,7 @@ test("a service that is switched off still finds the events that it has not had"
   expect(kept.map(({ nth }) => nth)).toEqual([10_002, 10_001, 2, 1]);
 });
 
-test("a chain that takes back more than is kept has all of it read again", async () => {
+test("a source is read again from the start if the chain reverts more events than are stored", async () => {
   const { chain, cluster, look, get } = begin();
   chain.mine([1]);
   chain.mine([2]);

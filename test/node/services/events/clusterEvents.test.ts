@@ -22,7 +22,7 @@ function begin() {
   return { cluster, listed };
 }
 
-test("they are found by their name, unless a followed contract has that event", () => {
+test("cluster events are found by name, unless a followed contract has an event of that name", () => {
   const { cluster, listed } = begin();
   expect([listed({ name: "JobAssigned" }), listed({})]).toEqual([[1], []]);
   const body = { address: `0x${"11".repeat(20)}`, events: ["event JobAssigned(uint256 id)"] };
@@ -30,7 +30,7 @@ test("they are found by their name, unless a followed contract has that event", 
   expect([listed({ name: "JobAssigned" }), listed({ source: "cluster" })]).toEqual([[], [1]]);
 });
 
-test("the last 10,000 are stored, the newest first", () => {
+test("the last 10,000 cluster events are stored, newest first", () => {
   const { cluster, listed } = begin();
   cluster.call("POST /note", { body: 9_999 });
   expect(listed({ source: "cluster" })).toEqual([10_000, 1]);

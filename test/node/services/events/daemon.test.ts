@@ -19,7 +19,7 @@ afterEach(() => {
   vi.useRealTimers();
 });
 
-test("what a contract told is known soon after it is followed, however long there was nothing to see", async () => {
+test("a newly followed contract's events are read promptly, even after a long idle period", async () => {
   vi.useFakeTimers();
   const chain = plainChain();
   chain.mine([1]);

@@ -16,7 +16,7 @@ function read(items: readonly unknown[], topics: readonly string[], data: string
   return readerOf(events)({ topics: [...Object.keys(events), ...topics], data });
 }
 
-test("topics are those of the ABI's specification", () => {
+test("topics match the ABI specification", () => {
   const events = membershipAbi.filter((item) => item.type === "event");
   expect(Object.keys(eventsByTopic(membershipAbi))).toEqual(events.map(toEventSelector));
   expect(Object.keys(eventsByTopic(["E(uint a, (int b, bytes32[2] c)[] indexed d)"]))).toEqual([
@@ -41,7 +41,7 @@ test.each([
   "event Paid(address indexed to, uint256 amount);",
   "Paid(address indexed to, uint amount)",
   "  event Paid (\r\n  address payable indexed to, // who\r\n  uint256 /* wei */ amount\r\n);\r\n",
-])("a declaration is taken as it stands in a source: %j", (text) => {
+])("a declaration is accepted as written in a source file: %j", (text) => {
   expect(declarationsIn(eventsByTopic([text]))).toEqual([
     "event Paid(address indexed to, uint256 amount)",
   ]);
@@ -54,14 +54,14 @@ test.each([
   ["function pay()", 'expected "(", got "pay"'],
   ["event Paid() anonymous", "expected one with a topic of its own"],
   [`event Paid${"(".repeat(5_000)}`, "expected at most 32 tuples"],
-])("what is no event is refused: %#", (text, problem) => {
+])("an invalid declaration is refused: %#", (text, problem) => {
   expect(() => eventsByTopic([text])).toThrow(problem);
 });
 
 test.each([
   ["event E(uint8, uint8 indexed, uint8, uint8 indexed)", { 0: 1, 1: 2, 2: 3, 3: 4 }],
   ["event E(uint8, uint8 indexed, uint8 c, uint8 indexed d)", { 0: 1, 1: 2, c: 3, d: 4 }],
-])("an argument without a name has its place in the declaration: %s", (text, args) => {
+])("an unnamed argument is keyed by its position: %s", (text, args) => {
   const data = encodeAbiParameters(parseAbiParameters("uint8, uint8"), [1, 3]);
   expect(read([text], [word(2), word(4)], data).args).toEqual(args);
 });

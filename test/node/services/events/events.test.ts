@@ -103,7 +103,7 @@ test.each([
 });
 
 test.each(["events", "blocks"] as const)(
-  "a member whose endpoint lies about %s is named",
+  "an alarm names a member whose endpoint lies about %s",
   async (lies) => {
     const chain = plainChain();
     const { look, confirmed, get, cluster } = begin(chain);
@@ -125,7 +125,7 @@ test.each(["events", "blocks"] as const)(
   },
 );
 
-test("a handler that fails is tried again, holds up those behind, and is shown", async () => {
+test("a failing handler is retried, blocks later events, and is listed", async () => {
   const chain = plainChain();
   const { look, get, cluster } = begin(chain);
   chain.mine([7, 8]);
@@ -149,7 +149,7 @@ test("a handler that fails is tried again, holds up those behind, and is shown",
   expect(get("/heard")).toEqual(["confirmed 1", "confirmed 2"]);
 });
 
-test("events that are too much for one entry are taken one by one", async () => {
+test("events that exceed one log entry are handled one by one", async () => {
   const chain = plainChain();
   const { look, get, cluster } = begin(chain);
   chain.mine([heavy, heavy]);
@@ -162,7 +162,7 @@ test("events that are too much for one entry are taken one by one", async () => 
   expect(get("/payments")).toEqual({ 1: `1 ${heavy}`, 2: `1 ${heavy}` });
 });
 
-test("blocks that went away take their events back, and nothing older", async () => {
+test("a reorganisation reverts the events of the replaced blocks, and no older ones", async () => {
   const chain = plainChain();
   const { look, get, confirmed } = begin(chain);
   for (const amount of [1, 2, 3, 4]) chain.mine([amount]);
@@ -180,7 +180,7 @@ test("blocks that went away take their events back, and nothing older", async ()
   expect(get("/api/v1/events", { state: "reverted" })).toMatchObject([{ nth: 4 }, { nth: 3 }]);
 });
 
-test("a block with more events than an answer or a report holds is told in parts", async () => {
+test("a block with more events than a response or report holds is reported in parts", async () => {
   const chain = plainChain();
   const { look, get, confirmed } = begin(chain);
   const many = Array.from({ length: 1_200 }, (_, at) => 10 + at);
@@ -208,7 +208,7 @@ test("a block with more events than an answer or a report holds is told in parts
   expect(confirmed()).toEqual(chain.events().slice(-1_000));
 });
 
-test("an event too long for a report is told as far as its ABI goes", async () => {
+test("an event that is too long for a report is truncated by its ABI", async () => {
   const chain = plainChain();
   const { look, get } = begin(chain);
   chain.mine([tooLong, 1]);
@@ -219,7 +219,7 @@ test("an event too long for a report is told as far as its ABI goes", async () =
   ]);
 });
 
-test("a contract is followed until it is deleted, and from the start when it comes again", async () => {
+test("a contract is followed until it is deleted, and from the start when it is added again", async () => {
   const chain = plainChain();
   const { look, confirmed, cluster } = begin(chain);
   const ask = (method: "PUT" | "DELETE", name: string, body?: object) =>
@@ -243,7 +243,7 @@ test("a contract is followed until it is deleted, and from the start when it com
   expect(confirmed()).toEqual(chain.events());
 });
 
-test("a source takes a whole artifact, and later more events of its contract", async () => {
+test("a source accepts a whole artifact, and more events of its contract later", async () => {
   const chain = plainChain();
   const { cluster, look } = begin(chain);
   const put = (events: unknown) =>
@@ -283,7 +283,7 @@ const step = fc.oneof(
 );
 const lie = fc.constantFrom<(Lie | undefined)[]>("events", "blocks", undefined);
 
-test("whatever happens on the way, the table ends as a fresh index from zero", async () => {
+test("the event table equals a fresh index after any sequence of faults", async () => {
   await fc.assert(
     fc.asyncProperty(fc.array(step, { size: "max", maxLength: 50 }), lie, async (steps, lies) => {
       const chain = plainChain();

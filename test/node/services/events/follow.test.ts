@@ -39,14 +39,14 @@ test("blocks from before a contract was deployed are not read for its events", a
   expect(asked).not.toContain("eth_getLogs");
 });
 
-test("where an endpoint has no old state, all blocks are read", async () => {
+test("all blocks are read if the endpoint has no old state", async () => {
   const { rpc, asked } = endpoint(23_000_000);
   const found = await look(rpc, { head, confirmations: 1 }, followed);
   expect(found).toMatchObject({ seen: { blocks: [{ block: 100_000 }] } });
   expect(asked).toContain("eth_getLogs");
 });
 
-test("an endpoint that lacks a block which was confirmed is told of, and nothing is made of it", async () => {
+test("an endpoint that lacks a confirmed block causes an error, not a reorganisation", async () => {
   const rpc: Rpc = async (_, [block]) =>
     Number(block) === 7 ? null : { number: block, hash: block, timestamp: block };
   const marks = [{ block: 7, hash: "0x7", timestamp: 7 }];
@@ -54,7 +54,7 @@ test("an endpoint that lacks a block which was confirmed is told of, and nothing
   await expect(found).rejects.toThrow("the endpoint knows newer blocks, and not 7");
 });
 
-test("a block that is told in many parts is not read anew for each", async () => {
+test("a block that is reported in many parts is not fetched again for each", async () => {
   const chain = plainChain();
   const amounts = Array.from({ length: 200 }, (_, at) => 7 + (at % 3));
   chain.mine(amounts);

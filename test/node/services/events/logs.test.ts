@@ -45,7 +45,7 @@ async function read(refuse: (call: number, blocks: number) => RpcRefusal | null)
 }
 
 test.each([3, 10, 13])(
-  "a limit that refuses %i calls has each of them made again",
+  "a rate limit that refuses %i calls causes each to be retried",
   async (refused) => {
     const ranges = await read((call) =>
       call > refused ? null : refusal(-32_016, "over rate limit"),
@@ -54,14 +54,14 @@ test.each([3, 10, 13])(
   },
 );
 
-test("where few blocks are allowed, nearly all calls ask for as many", async () => {
+test("ranges settle at the endpoint's block limit", async () => {
   const ranges = await read((_, blocks) =>
     blocks > 10 ? refusal(-32_600, "up to a 10 block range") : null,
   );
   expect(ranges.length).toBeLessThan(to / 10 + 60);
 });
 
-test("after a crowded stretch, ranges grow again", async () => {
+test("ranges grow again after a stretch with many events", async () => {
   let isCrowded = true;
   const ranges = await read((_, blocks) => {
     if (blocks > 4 && isCrowded) return refusal(-32_005, "query returned more than 10000 results");
@@ -71,7 +71,7 @@ test("after a crowded stretch, ranges grow again", async () => {
   expect(ranges.length).toBeLessThan(40);
 });
 
-test("what was read before a failure counts, and is not read again", async () => {
+test("blocks read before a failure are not read again", async () => {
   const ranges = await read((call, blocks) => {
     if (blocks > 5_000) return refusal(-32_600, "block range is too large");
     return call === 6 ? refusal(-32_600, "Must be authenticated!") : null;

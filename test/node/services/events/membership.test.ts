@@ -19,7 +19,7 @@ test("the events that are followed are those of the contract, and six that only 
   ]);
 });
 
-test("a contract that writes what its ABI does not say holds nothing up", () => {
+test("an event that does not match its ABI is decoded as a mismatch", () => {
   const events = eventsByTopic(["event Paid(uint256 amount)"]);
   const read = readerOf(events);
   expect(read({ topics: Object.keys(events), data: "0x" })).toEqual({

@@ -25,7 +25,7 @@ function createGoverned() {
   };
 }
 
-test("what a worker loses by its silence is what a vote has said before it fell silent", async () => {
+test("a silent worker loses the reputation that governance had set before it fell silent", async () => {
   const market = createGoverned();
   const vanish = async () => {
     market.register(ann);
@@ -45,14 +45,17 @@ test.each([
   [100, "REPUTATION_GAINED_QUALITY_90"],
   [80, "REPUTATION_GAINED_QUALITY_75"],
   [60, "REPUTATION_GAINED_QUALITY_60"],
-])("votes say with what a worker begins, and what a quality of %i gains", (quality, name) => {
-  const market = createGoverned();
-  market.decide({ REPUTATION_FIRST: 300, [name]: 77 });
-  market.register(ann);
-  expect(market.reputation()).toBe(300);
-  const id = market.create();
-  const { fence } = market.say(ann, `POST /api/v1/jobs/${id}/claim`).body;
-  market.say(ann, `POST /api/v1/jobs/${id}/complete`, { fence, result: [], exitCode: 0 });
-  market.say(creator, `POST /api/v1/jobs/${id}/confirm`, { quality });
-  expect(market.reputation()).toBe(377);
-});
+])(
+  "governance sets a worker's initial reputation, and the gain for a quality of %i",
+  (quality, name) => {
+    const market = createGoverned();
+    market.decide({ REPUTATION_FIRST: 300, [name]: 77 });
+    market.register(ann);
+    expect(market.reputation()).toBe(300);
+    const id = market.create();
+    const { fence } = market.say(ann, `POST /api/v1/jobs/${id}/claim`).body;
+    market.say(ann, `POST /api/v1/jobs/${id}/complete`, { fence, result: [], exitCode: 0 });
+    market.say(creator, `POST /api/v1/jobs/${id}/confirm`, { quality });
+    expect(market.reputation()).toBe(377);
+  },
+);

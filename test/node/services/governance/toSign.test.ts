@@ -77,7 +77,7 @@ const signed = (what: string, body: object) => {
   return toSign.map(read);
 };
 
-test("a stake is allowed to the contract first, and then made", () => {
+test("staking returns an approval followed by the stake transaction", () => {
   const amount = 10n ** 20n;
   expect(signed("stake", { amount: `${amount}` })).toEqual([
     ["clustertoken", "approve", [contracts.staking.at, amount], "0x0"],
@@ -90,7 +90,7 @@ test("a stake is allowed to the contract first, and then made", () => {
   ]);
 });
 
-test("votes and proposals are the governor's", () => {
+test("votes and proposals are transactions to the governor", () => {
   expect(signed("vote", { proposal: "21", side: "for", reason: "why not" })).toEqual([
     ["governor", "castVoteWithReason", [21n, 1, "why not"], "0x0"],
   ]);
@@ -102,7 +102,7 @@ test("votes and proposals are the governor's", () => {
   ]);
 });
 
-test("all of a proposal that has succeeded is queued, and executed", () => {
+test("queue and execute transactions contain the whole proposal", () => {
   const to = `0x${"99".repeat(20)}`;
   const hash = `0x${"ab".repeat(32)}`;
   for (const step of ["queue", "execute"]) {
@@ -120,7 +120,7 @@ test("all of a proposal that has succeeded is queued, and executed", () => {
   }
 });
 
-test("what could only fail is not given to sign, and what may come to its time is", () => {
+test("a transaction that can only fail is refused, and one that is merely early is returned", () => {
   const refused = (step: string, proposal: string) => {
     const its = step === "vote" ? { proposal, side: "for" } : { proposal };
     const { status, body } = ask(step, its) as { status: number; body: { detail?: string } };
@@ -137,7 +137,7 @@ test("what could only fail is not given to sign, and what may come to its time i
   expect(refused("execute", "23")).toBeNull();
 });
 
-test("any id of 256 bits can be voted on, and none beyond", () => {
+test("any proposal id of up to 256 bits can be voted on", () => {
   expect(signed("vote", { proposal: `${largest}`, side: "against" })).toEqual([
     ["governor", "castVoteWithReason", [largest, 0, ""], "0x0"],
   ]);
@@ -145,7 +145,7 @@ test("any id of 256 bits can be voted on, and none beyond", () => {
   expect(ask("vote", beyond)).toMatchObject({ status: 400 });
 });
 
-test("a ballot that anybody can bring is typed data for the governor", () => {
+test("a ballot is returned as typed data that anybody can submit to the governor", () => {
   const vote = { proposal: "21", side: "for" };
   const its = { voter: `0x${"ab".repeat(20)}`, nonce: "3" };
   expect(ask("vote", { ...vote, ...its }).body).toMatchObject({
@@ -160,13 +160,13 @@ test("a ballot that anybody can bring is typed data for the governor", () => {
   }
 });
 
-test("what an account could sign is asked without an entry of the log", () => {
+test("preparing a transaction writes no log entry", () => {
   const { calls } = governance;
   const asked = calls.filter(({ route }) => route.startsWith("POST"));
   expect(asked.map(({ kind }) => kind)).toEqual(Array(8).fill("query"));
 });
 
-test("what cannot be signed is refused", () => {
+test("invalid input is refused with 400", () => {
   expect(ask("stake", { amount: "1.5" })).toMatchObject({ status: 400 });
   expect(ask("vote", { proposal: "1", side: "maybe" })).toMatchObject({ status: 400 });
   expect(ask("proposals", { proposer, description: "nothing", calls: [] })).toMatchObject({

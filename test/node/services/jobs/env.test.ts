@@ -52,7 +52,7 @@ function signed(market: Market, key: string, body: object, id = "j1") {
   return signCall(key, market.cluster.cluster, { route: `POST /api/v1/jobs/${id}/env`, body });
 }
 
-test("the worker that has the job reads its variables, and nobody else, nor any longer", async () => {
+test("only the worker that currently has a job can read its variables", async () => {
   const market = createMarket();
   market.register(ann);
   market.register(bob);
@@ -72,7 +72,7 @@ test("the worker that has the job reads its variables, and nobody else, nor any 
   expect(await ask(market, call)).toBe("fence.old");
 });
 
-test("who copies sealed variables into a job of their own can't read them there", async () => {
+test("sealed variables copied into another creator's job cannot be opened", async () => {
   const market = createMarket();
   market.register(ann);
   const sealed = await sealedBy(market, creator);
@@ -83,7 +83,7 @@ test("who copies sealed variables into a job of their own can't read them there"
   expect(await ask(market, signed(market, ann, { fence, publicKey }))).toBe("env.foreign");
 });
 
-test("a member that has yet to hear of the claim waits for it", async () => {
+test("a member that has not yet applied the claim waits for it", async () => {
   const market = createMarket();
   market.register(ann);
   market.create({ env: await sealedBy(market, creator) });
@@ -98,7 +98,7 @@ test("a member that has yet to hear of the claim waits for it", async () => {
   expect(await ask(market, call, { at: { ...at, read } })).toMatch(/^[0-9a-f]+$/);
 });
 
-test("a member vouches for the key, which is the same at all", async () => {
+test("the sealing key is the same at all members, and signed by the one that returns it", async () => {
   const market = createMarket();
   const { publicKey: known, signature } = await keyOf(market);
   const word = memberWord("jobs", wordOnKey({ ...market.cluster.cluster, service: "jobs" }, known));
@@ -107,7 +107,7 @@ test("a member vouches for the key, which is the same at all", async () => {
   expect(await (await envKey(other, "jobs")).json()).toMatchObject({ publicKey: known });
 });
 
-test("plain variables are refused, and what was expected is said", () => {
+test("unsealed variables are refused with what was expected", () => {
   const market = createMarket();
   const body = { kind: "wasm", module: `bafkrei${"a".repeat(52)}`, deadline: 2_000 };
   const requirements = { cpu: 1, memoryMb: 1 };
@@ -123,7 +123,7 @@ test.each([
   [{}, "request.invalid"],
   // With this key, everybody knows the shared secret.
   [{ publicKey: "00".repeat(32) }, "request.invalid"],
-])("what is no key of a worker is refused: %j", async (its, code) => {
+])("an invalid worker key is refused: %j", async (its, code) => {
   const market = createMarket();
   market.register(ann);
   market.create({ env: await sealedBy(market, creator) });
@@ -131,7 +131,7 @@ test.each([
   expect(await ask(market, signed(market, ann, { fence, ...its }))).toBe(code);
 });
 
-test("a job without variables has none to tell", async () => {
+test("a job without variables returns env.none", async () => {
   const market = createMarket();
   market.register(ann);
   const fence = claim(market, ann, market.create());

@@ -20,7 +20,7 @@ const done = { result: [cidOf("r")], exitCode: 0, output: "42" };
 const scoreOf = ({ get }: Market, worker: string) =>
   (get(`/api/v1/workers/${worker}`) as { reputation: number }).reputation;
 
-test("a job goes to a worker by itself, and is confirmed and counted once", async () => {
+test("a job is offered to a worker automatically, and is confirmed and counted once", async () => {
   const market = createMarket();
   const { say, get, cluster } = market;
   market.register(ann);
@@ -67,7 +67,7 @@ test("a job goes to a worker by itself, and is confirmed and counted once", asyn
   ]);
 });
 
-test("however many jobs wait, one plan is made of some hundred, and the others follow", async () => {
+test("one plan covers at most a hundred jobs, and the rest follow", async () => {
   const market = createMarket();
   const ids = Array.from({ length: 110 }, () => market.create());
   market.register(ann, { cpu: 4_096, memoryMb: 4_000_000 });
@@ -81,7 +81,7 @@ test("however many jobs wait, one plan is made of some hundred, and the others f
   expect(assigned()).toBe(ids.length);
 });
 
-test("jobs that nobody can have hide no other", async () => {
+test("jobs that no worker can take do not block others", async () => {
   const market = createMarket();
   market.register(ann);
   const verifiedOnly = { cpu: 1, memoryMb: 512, verifiedOnly: true };
@@ -95,7 +95,7 @@ test("jobs that nobody can have hide no other", async () => {
   expect.unreachable("it was offered to nobody");
 });
 
-test("who asks for a reward is given no job without one", async () => {
+test("a worker with a minimum reward gets no unpaid jobs", async () => {
   const market = createMarket();
   const capabilities = { cpu: 2, memoryMb: 2_048, docker: false, wasm: true };
   const register = (minReward: string) =>
@@ -112,7 +112,7 @@ test("who asks for a reward is given no job without one", async () => {
   expect(market.get(`/api/v1/jobs/${id}`)).toMatchObject({ status: "assigned" });
 });
 
-test("how soon a worker takes its offers is what the plan has as its latency", async () => {
+test("a worker's latency is the time that it takes to claim offers", async () => {
   const market = createMarket();
   market.register(ann);
   for (const [waitMs, latencyMs] of [
@@ -132,7 +132,7 @@ test("how soon a worker takes its offers is what the plan has as its latency", a
   }
 });
 
-test("a worker that vanishes loses the job to another, and its old fence counts no more", async () => {
+test("a worker that vanishes loses the job to another, and its old fence is refused", async () => {
   const market = createMarket();
   const { say, get, cluster } = market;
   market.register(ann);
@@ -175,7 +175,7 @@ test("a worker that restarts may claim its job once more, and gets no offer of i
   expect(third.body).toMatchObject({ code: "job.unfit" });
 });
 
-test("nobody is blamed for the time in which no leader could hear it", async () => {
+test("a worker is not blamed for time without a leader", async () => {
   const market = createMarket();
   market.register(ann);
   const id = market.create();
@@ -193,7 +193,7 @@ test("nobody is blamed for the time in which no leader could hear it", async () 
   expect(scoreOf(market, annsAddress)).toBe(475);
 });
 
-test("after three attempts that failed the creator is refunded, and knows why", () => {
+test("a job fails after three failed attempts, and reports the last error", () => {
   const market = createMarket();
   const id = market.create();
   for (const [nth, key] of [ann, bob, creator].entries()) {
@@ -251,7 +251,7 @@ test("an arbiter decides a dispute either way", () => {
   }
 });
 
-test("a job at its deadline is over, also where only a passer-by asks for it", () => {
+test("a job expires at its deadline, and anyone can trigger that", () => {
   const market = createMarket();
   market.register(ann);
   const id = market.create();
@@ -263,7 +263,7 @@ test("a job at its deadline is over, also where only a passer-by asks for it", (
   expect(scoreOf(market, annsAddress)).toBe(475);
 });
 
-test("a paused job is given to nobody, and whoever has it is told", async () => {
+test("a paused job is not offered, and its worker is told to pause", async () => {
   const market = createMarket();
   const { say, get, cluster } = market;
   const id = market.create();
@@ -280,7 +280,7 @@ test("a paused job is given to nobody, and whoever has it is told", async () => 
   expect(beat.body).toMatchObject({ wanted: "pause" });
 });
 
-test("when all are busy, jobs wait; what is given back is there again", async () => {
+test("jobs wait while all workers are busy, and released jobs become available again", async () => {
   const market = createMarket();
   const { say, get, cluster } = market;
   market.register(ann);
@@ -297,7 +297,7 @@ test("when all are busy, jobs wait; what is given back is there again", async ()
   expect(get(`/api/v1/jobs/${first}`)).toMatchObject({ status: "open", lastError: null });
 });
 
-test("no creator can lower a worker's reputation: by having it wait, or by a bad word", () => {
+test("a creator cannot lower a worker's reputation by pausing a job or rating it badly", () => {
   const market = createMarket();
   market.register(ann);
   const waits = market.create();
@@ -315,7 +315,7 @@ test("no creator can lower a worker's reputation: by having it wait, or by a bad
   expect(scoreOf(market, annsAddress)).toBe(500);
 });
 
-test("new keys end no job by failing it, and have one at a time", async () => {
+test("unproven workers cannot make a job fail for good, and get one job at a time", async () => {
   const market = createMarket();
   const [id, other] = [market.create(), market.create()];
   for (const key of ["d1", "d2", "d3", "d4"].map(keyOf)) {
@@ -330,7 +330,7 @@ test("new keys end no job by failing it, and have one at a time", async () => {
   expect(market.get("/api/v1/jobs", { status: "assigned" })).toHaveLength(2);
 });
 
-test("who let an offer pass comes after all others", async () => {
+test("a worker that ignored an offer is considered after all others", async () => {
   const market = createMarket();
   market.register(bob, { cpu: 4_096, memoryMb: 4_000_000 });
   const ids = [market.create()];

@@ -8,7 +8,7 @@ import {
 import { status } from "../../../../node/src/services/jobs/schema.ts";
 import { aJob } from "./aJob.ts";
 
-test.each(status.options)("time alone brings a job that is %s to its end", (state) => {
+test.each(status.options)("a job that is %s reaches a final state by time alone", (state) => {
   let its = aJob({ status: state });
   for (let chainNow = 99; !isFinal(its); chainNow = its.endsAt) {
     // A day after the deadline and the review, anybody can have the contract refund. The cluster is done by then.

@@ -33,7 +33,7 @@ test("output is read from any position, and a piece that is sent twice counts on
   expect(tell("log", { offset: 5_000, text }).body.code).toBe("log.gap");
 });
 
-test("only the end is kept, and a worker cannot send faster than its share", async () => {
+test("only the end of a log is kept, and a worker's writes are rate-limited", async () => {
   const { market, tell, read } = running();
   const send = (nth: number) =>
     tell("log", { offset: nth * 16_384, text: String(nth).repeat(16_384) }).status;
@@ -54,7 +54,7 @@ test("a new attempt begins a new log, which only its worker writes", () => {
   expect(read({ attempt: "1", from: "9" })).toMatchObject({ attempt: 2, from: 0, text: "again" });
 });
 
-test("it is deleted ten minutes after the attempt", async () => {
+test("a log is deleted ten minutes after the attempt", async () => {
   const { market, tell, read } = running();
   tell("log", { offset: 0, text: "done" });
   tell("complete", { result: [], exitCode: 0 });
@@ -64,7 +64,7 @@ test("it is deleted ten minutes after the attempt", async () => {
   expect(read().text).toBe("");
 });
 
-test("workers that have to agree cannot read one another's output", () => {
+test("jobs with replication have no log, so workers cannot copy each other's output", () => {
   const { tell } = running({ replication: 2 });
   expect(tell("log", { offset: 0, text: "42" }).body.code).toBe("log.secret");
 });

@@ -107,7 +107,7 @@ function createWorld() {
   }
 }
 
-test("whatever anybody does: every job ends once, and the books agree", async () => {
+test("every job ends once and the totals agree, after any sequence of calls", async () => {
   await fc.assert(
     fc.asyncProperty(fc.array(step, { minLength: 20, maxLength: 60 }), async (steps) => {
       const { market, take } = createWorld();

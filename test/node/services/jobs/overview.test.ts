@@ -18,7 +18,7 @@ function open() {
   return { ...market, overview, claim };
 }
 
-test("a tier's promise is kept by whoever begins in time, and broken by the clock", async () => {
+test("a tier's promise counts as kept if a worker starts in time, and as broken otherwise", async () => {
   const { cluster, create, register, say, overview, claim } = open();
   const [fast, calledOff, batch] = [create({ tier: "fast" }), create(), create({ tier: "batch" })];
   await cluster.advance(50_000);
@@ -37,7 +37,7 @@ test("a tier's promise is kept by whoever begins in time, and broken by the cloc
   });
 });
 
-test("while its creator has a job wait, nobody breaks a promise", async () => {
+test("time during which a job is paused breaks no promise", async () => {
   const { cluster, create, register, say, overview, claim } = open();
   const id = create({ tier: "fast" });
   say(creator, `PATCH /api/v1/jobs/${id}`, { paused: true });
@@ -76,7 +76,7 @@ test("a postponed job joins the queue when its turn comes", async () => {
   expect(overview().queue).toEqual({ length: 1, postponed: 0, oldestMs: 2_000 });
 });
 
-test("of what workers offer, the part that jobs take is counted as time goes on", async () => {
+test("the overview counts the used share of the workers' capacity over time", async () => {
   const { cluster, create, register, say, overview, claim } = open();
   expect(overview().capacity).toEqual({ usedShare: null, byDay: {} });
   register(ann, { cpu: 4 });

@@ -8,7 +8,7 @@ afterEach(() => {
 test.each([
   ["all are looked at", 1_000],
   ["there are too many to look at", 20],
-])("each of more rows than are taken has its turn, where %s", (_, seenMost) => {
+])("sampling eventually selects every row, where %s", (_, seenMost) => {
   const ids = Array.from({ length: 256 }, (_, at) => at.toString(16).padStart(2, "0"));
   const rows = {
     *entries(prefix = "") {

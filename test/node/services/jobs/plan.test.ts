@@ -46,7 +46,7 @@ const placed = ({ assignments }: Plan): Record<string, string> =>
   Object.fromEntries(assignments.map((each) => [each.job, each.worker]));
 const why = ({ waiting }: Plan) => waiting.map((each) => each.why);
 
-test("the higher priority goes first, then the older job; who finds no room waits", () => {
+test("jobs are placed by priority, then by age, and wait if there is no room", () => {
   const jobs = [
     job("young", { needs: cpu(2), startByMs: 2 }),
     job("old", { needs: cpu(2), startByMs: 1 }),
@@ -69,16 +69,19 @@ test.each([
   [{ avoid: ["a", "b"] }, "nobody has not had a turn at it"],
   [{ gpuModel: "A100", minReputation: 600 }, "nobody has a reputation of 600 and has the GPU A100"],
   [{ needs: cpu(4) }, "all 2 who could are busy"],
-] satisfies [Partial<Job>, string][])("a job that asks for %o is told: %s", (asked, reason) => {
-  const workers = [
-    worker("a", { wasm: false, free: cpu(3), gpuModel: "A100", vramMb: 40_000 }),
-    worker("b", { wasm: false, free: cpu(3), reputation: 800 }),
-  ];
-  expect(why(plan(workers, [job("j", asked)]))).toEqual([reason]);
-  expect(why(plan([], [job("j", asked)]))).toEqual(["there are no workers"]);
-});
+] satisfies [Partial<Job>, string][])(
+  "a job that requires %o waits with the reason: %s",
+  (asked, reason) => {
+    const workers = [
+      worker("a", { wasm: false, free: cpu(3), gpuModel: "A100", vramMb: 40_000 }),
+      worker("b", { wasm: false, free: cpu(3), reputation: 800 }),
+    ];
+    expect(why(plan(workers, [job("j", asked)]))).toEqual([reason]);
+    expect(why(plan([], [job("j", asked)]))).toEqual(["there are no workers"]);
+  },
+);
 
-test("each strategy has its favourite", () => {
+test("each strategy prefers a different worker", () => {
   const workers = [
     worker("busy", { free: { cpu: 1, memoryMb: 8192 } }),
     worker("cheap", { free: { cpu: 3, memoryMb: 8192 }, price: 0.1 }),
@@ -93,7 +96,7 @@ test("each strategy has its favourite", () => {
   expect(favourite({ weights: { load: 0, trust: 0, cost: 5 } })).toBe("cheap");
 });
 
-test("of equals the first address is taken", () => {
+test("ties go to the lowest address", () => {
   expect(placed(plan([worker("b"), worker("a"), worker("c")], [job("j")]))).toEqual({ j: "a" });
 });
 
@@ -105,7 +108,7 @@ test("spread goes to another machine first, binpack fills one", () => {
   expect(placed(packed)).toEqual({ 1: "a1", 2: "a1", 3: "a1", 4: "a1" });
 });
 
-describe("replicas of one thing", () => {
+describe("replicas of one deployment", () => {
   const big = { cpu: 64, memoryMb: 65_536 };
   const replicas = ["1", "2", "3"].map((id) => job(id, { replicaOf: "web" }));
 
@@ -118,7 +121,7 @@ describe("replicas of one thing", () => {
     },
   );
 
-  test("share a machine if they must, then not a worker; and those that run already count", () => {
+  test("share a machine before they share a worker, counting those that already run", () => {
     const workers = [
       worker("a1", { group: "a", total: big, replicas: ["web"] }),
       worker("a2", { group: "a" }),
@@ -142,7 +145,7 @@ test("two jobs don't get the same VRAM", () => {
   expect(placed(plan([gpu], jobs))).toEqual({ 1: "a" });
 });
 
-test("a price that isn't said is no advantage, and an absurd one hides no difference", () => {
+test("a missing price is no advantage, and an extreme price does not hide other differences", () => {
   const workers = [
     worker("silent", { price: 0 }),
     worker("dear", { price: 3 }),
@@ -152,7 +155,7 @@ test("a price that isn't said is no advantage, and an absurd one hides no differ
   expect(placed(plan(workers, [job("j")], { strategy: "cost" }))).toEqual({ j: "fair" });
 });
 
-test("pareto has a job make room for a later one", () => {
+test("pareto moves a job to make room for a later one", () => {
   const workers = [worker("large", { total: cpu(8) }), worker("small", { total: cpu(2) })];
   const jobs = [job("1", { needs: cpu(2) }), job("2", { needs: cpu(8) })];
   expect(placed(plan(workers, jobs))).toEqual({ 1: "large" });
@@ -247,8 +250,8 @@ function isAble(worker: Worker, job: Job): boolean {
   );
 }
 
-describe("whatever the workers, the jobs and the strategy", () => {
-  test("each job is placed once or waits, nothing is given twice, and nobody gets what they can't do", () => {
+describe("for any workers, jobs and strategy", () => {
+  test("each job is placed once or waits, within each worker's capacity and capabilities", () => {
     fc.assert(
       fc.property(workers, jobs, options, (workers, jobs, options) => {
         const made = plan(workers, jobs, options);
@@ -266,7 +269,7 @@ describe("whatever the workers, the jobs and the strategy", () => {
     );
   });
 
-  test("no job waits while somebody who can do it has room", () => {
+  test("no job waits while an eligible worker has room", () => {
     fc.assert(
       fc.property(workers, jobs, options, (workers, jobs, options) => {
         const made = plan(workers, jobs, options);
@@ -286,7 +289,7 @@ describe("whatever the workers, the jobs and the strategy", () => {
     );
   });
 
-  test("the order in which they come changes nothing", () => {
+  test("the order of the input does not change the plan", () => {
     const shuffled = fc.tuple(workers, jobs).chain(([workers, jobs]) =>
       fc.record({
         workers: fc.constant(workers),
@@ -303,7 +306,7 @@ describe("whatever the workers, the jobs and the strategy", () => {
   });
 });
 
-test("pareto is never behind trust or cost in both of what these are for", () => {
+test("pareto is never worse than the trust or cost strategy in both trust and cost", () => {
   const sameRank = jobs.map((all) => all.map((each) => ({ ...each, priority: 0 })));
   fc.assert(
     fc.property(workers, sameRank, options, (workers, jobs, { seed }) => {

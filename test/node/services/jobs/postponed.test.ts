@@ -29,7 +29,7 @@ function marketWithAnn() {
   return market;
 }
 
-test("a job begins once all before it are confirmed, and gets their files", async () => {
+test("a job starts once all its predecessors are confirmed, and gets their files", async () => {
   const market = marketWithAnn();
   const [a, b] = [market.create(), market.create()];
   const id = market.create({ after: [a, b], inputs: [first] });
@@ -58,7 +58,7 @@ test("a job begins once all before it are confirmed, and gets their files", asyn
   });
 });
 
-test("it need not wait for the review", async () => {
+test("a job with afterState submitted does not wait for the review", async () => {
   const market = marketWithAnn();
   const id = market.create({ after: [market.create()], afterState: "submitted" });
   submit(market, "j1", { result: [first] });
@@ -66,7 +66,7 @@ test("it need not wait for the review", async () => {
   expect(jobIn(market, id)).toMatchObject({ status: "assigned", inputs: [first] });
 });
 
-test("all jobs behind one that ends without a result are cancelled, and say why", async () => {
+test("all jobs after one that ends without a result are cancelled, with the reason", async () => {
   const market = marketWithAnn();
   const id = market.create({ after: [market.create({ after: [market.create()] })] });
   market.say(creator, "POST /api/v1/jobs/j1/cancel");
@@ -75,7 +75,7 @@ test("all jobs behind one that ends without a result are cancelled, and say why"
   expect(jobIn(market, id)).toMatchObject({ status: "cancelled", lastError, isPostponed: false });
 });
 
-test("so is one that would get too many files", async () => {
+test("a job that would get too many input files is cancelled", async () => {
   const market = marketWithAnn();
   const id = market.create({ after: [market.create()], inputs: [second] });
   submit(market, "j1", { result: Array(256).fill(first) });
@@ -93,7 +93,7 @@ test("only earlier jobs of the same creator can be waited for", () => {
   expect(post(creator, { notBefore: described.deadline })).toBe("job.tooLate");
 });
 
-test("a job begins at its time, and not before", async () => {
+test("a job starts at notBefore, and no earlier", async () => {
   const market = marketWithAnn();
   const notBefore = Math.ceil(market.cluster.now() / 1_000) + 20;
   const id = market.create({ notBefore, deadline: notBefore + 100 });
@@ -103,7 +103,7 @@ test("a job begins at its time, and not before", async () => {
   expect(jobIn(market, id)).toMatchObject({ status: "assigned" });
 });
 
-test("earlier members see no description too soon, and none with a new field", async () => {
+test("members of earlier releases see no description too soon, and none with a new field", async () => {
   const market = marketWithAnn();
   const stored = () => market.cluster.call("GET /descriptions").body as Record<string, object>;
   const id = market.create({ after: [market.create()] });
@@ -157,7 +157,7 @@ test.each([
 test.each([
   [["a"], ["a"]],
   [["b"], null],
-])("with replication names count only if they agree too: %j", (names, resultNames) => {
+])("file names count under replication only if they agree too: %j", (names, resultNames) => {
   const market = marketWithAnn();
   market.register(bob);
   const id = market.create({ replication: 2 });

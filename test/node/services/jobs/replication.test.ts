@@ -50,7 +50,7 @@ const wrong = fc.oneof(
   fc.record({ exitCode: fc.integer({ min: 1 }) }),
 );
 
-test("one worker alone gets nothing for a wrong result, whenever it comes", () => {
+test("a single worker with a wrong result is never paid, in any order of results", () => {
   const place = fc.nat(3);
   fc.assert(
     fc.property(fc.integer({ min: 2, max: 3 }), place, wrong, (replication, liar, lie) => {
@@ -64,7 +64,7 @@ test("one worker alone gets nothing for a wrong result, whenever it comes", () =
   );
 });
 
-test("to be the second is worth as much as to be the first", () => {
+test("the first and second agreeing workers are equally likely to be paid", () => {
   const both = [
     ["0xa", {}],
     ["0xb", {}],
@@ -74,7 +74,7 @@ test("to be the second is worth as much as to be the first", () => {
   expect(share).toBeCloseTo(0.5, 1);
 });
 
-test("what is printed counts where there are no files, and is a mere log beside them", () => {
+test("printed output is compared only if there are no result files", () => {
   const both = (one: object, other: object) =>
     carriedOut(2, [
       ["0xa", one],
@@ -84,11 +84,11 @@ test("what is printed counts where there are no files, and is a mere log beside 
   expect(both({ result: [], output: "42" }, { result: [], output: "43" })).toBe("open");
 });
 
-test("a verified worker is believed alone", () => {
+test("a verified worker's result needs no confirmation", () => {
   expect(carriedOut(3, [["0xa", { isVerified: true }]])).toMatchObject({ status: "submitted" });
 });
 
-test("a job that comes out differently each time ends, and says why", () => {
+test("a job whose results never agree fails with the reason", () => {
   const says = ["0xa", "0xb", "0xc", "0xd"].map(
     (worker) => [worker, { result: [], output: worker }] as const,
   );
@@ -110,7 +110,7 @@ function submit({ say }: Market, key: string, id: string, letter: string) {
   return say(key, `POST /api/v1/jobs/${id}/complete`, submission).body;
 }
 
-test("of those who agree one is paid and all are praised; who came to something else is blamed", async () => {
+test("one agreeing worker is paid, all of them gain reputation, and dissenters lose it", async () => {
   const market = createMarket();
   for (const key of [ann, bob, carl]) market.register(key);
   const id = market.create({ replication: 2 });
@@ -137,7 +137,7 @@ test("of those who agree one is paid and all are praised; who came to something 
   expect(scores).toEqual([485, 520, 520]);
 });
 
-test("a job for one worker alone can't be asked of two", () => {
+test("a job with a provider cannot have replication", () => {
   const market = createMarket();
   const asked = { ...described, replication: 2, provider: annsAddress };
   const { status, body } = market.say(creator, "POST /api/v1/jobs", asked);

@@ -15,7 +15,7 @@ function scheduled() {
   return { ...market, put, untilNext };
 }
 
-test("a schedule posts its job once each time, whoever leads, until it is deleted", async () => {
+test("a schedule posts its job once per due time, across leader changes, until it is deleted", async () => {
   const { put, get, say, call, cluster, register, untilNext } = scheduled();
   put();
   // Its first timer must not go off as well.
@@ -38,7 +38,7 @@ test("a schedule posts its job once each time, whoever leads, until it is delete
   expect(get(path)).toMatchObject({ code: "schedule.unknown" });
 });
 
-test("a run is left out while the one before has no result", async () => {
+test("a run is skipped while the previous one has no result", async () => {
   const { put, get, untilNext } = scheduled();
   put({ when: "every minute" });
   await untilNext();

@@ -32,7 +32,7 @@ test("pareto places jobs once an operator chooses it, and their history says why
   expect(offer?.reason).toMatch(/^pareto: .* speed 0\.5, room 0, trust 0\.\d+, price 0\.5$/);
 });
 
-test("with a chosen strategy no worker gets ahead of the plan", () => {
+test("workers cannot claim jobs without an offer once a strategy is chosen", () => {
   const { market } = tightMarket();
   market.call("PUT /api/v1/placement", { jobs: "trust" });
   expect(market.get("/api/v1/jobs/available", { worker: annsAddress })).toEqual([]);
@@ -61,7 +61,7 @@ async function wait(market: Market, seconds: number, keys: readonly string[]): P
   }
 }
 
-test("a job that only one worker can do goes back to it after a pause, for three turns in all", async () => {
+test("a job that only one worker can do is offered to it again after a pause, three times in all", async () => {
   const market = createMarket();
   market.register(ann);
   market.register(bob, { wasm: false });
@@ -78,7 +78,7 @@ test("a job that only one worker can do goes back to it after a pause, for three
   expect(jobIn(market, id)).toMatchObject({ status: "open", attempt: 3 });
 });
 
-test("it does not go back while another worker could do it, even a busy one", async () => {
+test("a job is not offered to the same worker again while another could do it, even a busy one", async () => {
   const market = createMarket();
   for (const key of [ann, bob]) market.register(key);
   const [id, other] = [market.create(), market.create()];

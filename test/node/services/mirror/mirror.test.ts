@@ -43,7 +43,7 @@ async function copyAll(client = clients[0], at = here()): Promise<void> {
 
 const select = (what: string) => server.query(`SELECT ${what}`);
 
-test("jobs, their history, workers and reputations are as the cluster has them", async () => {
+test("the mirror matches the cluster's jobs, job history, workers and reputations", async () => {
   market.register(ann);
   const id = market.create({ deadline: 1_700_000_000 });
   await copyAll();
@@ -76,7 +76,7 @@ test("a cluster that has read no event yet has empty tables, and notices a lost 
   expect(await select("id FROM dstack_cluster.jobs")).toEqual([{ id }]);
 });
 
-test("texts and times that PostgreSQL does not know hold up nothing", async () => {
+test("texts and times that PostgreSQL cannot represent do not block the mirror", async () => {
   market.register(ann);
   market.say(ann, "POST /api/v1/workers/register", {
     capabilities: { cpu: 1, memoryMb: 1, docker: false, wasm: true },
@@ -92,7 +92,7 @@ test("texts and times that PostgreSQL does not know hold up nothing", async () =
   ]);
 });
 
-test("two members that write at a time, one of them behind, double and lose nothing", async () => {
+test("two members that write concurrently, one of them behind, neither duplicate nor lose rows", async () => {
   market.register(ann);
   const { changes, read } = here();
   const early = changes(null);
@@ -112,7 +112,7 @@ test("two members that write at a time, one of them behind, double and lose noth
   expect(await select("count(*)::int FROM dstack_cluster.workers")).toEqual([{ count: 2 }]);
 });
 
-test("much that others write in between holds up nothing", async () => {
+test("many unrelated writes do not block the mirror", async () => {
   await copyAll();
   for (let at = 0; at < 1_001; at += 1) market.tellTime(1_000 + at);
   const id = market.create({ deadline: 3_000 });
@@ -120,7 +120,7 @@ test("much that others write in between holds up nothing", async () => {
   expect(await select("id FROM dstack_cluster.jobs")).toEqual([{ id }]);
 });
 
-test("where the changes since are forgotten, all is read again, and what is gone goes", async () => {
+test("the mirror is rebuilt if the changes since its position are compacted", async () => {
   market.create();
   await copyAll();
   await server.query("INSERT INTO dstack_cluster.jobs (id) VALUES ('j0')");

@@ -16,7 +16,7 @@ const example = hexToBytes(
     "04686f73740f7777772e6578616d706c652e636f6d0f6163636570742d6c616e677561676506656e2c206d690000",
 );
 
-test("the RFC's request is read, and written alike", () => {
+test("the RFC's example request survives a round trip", () => {
   const request = readRequest(example);
   expect(request).toMatchObject({ method: "GET", scheme: "https", authority: "" });
   expect(request.path).toBe("/hello.txt");
@@ -37,7 +37,7 @@ const streamed = hexToBytes(
     "00".repeat(12),
 );
 
-test("a streamed request says the same, with a body in pieces and trailers", () => {
+test("a streamed request decodes the same, with a chunked body and trailers", () => {
   expect(readRequest(streamed)).toEqual(readRequest(example));
   const end = streamed.length - 12;
   expect(readRequest(streamed.subarray(0, end))).toEqual(readRequest(example));
@@ -50,7 +50,7 @@ test("a streamed request says the same, with a body in pieces and trailers", () 
   expect(() => readRequest(crumbs)).toThrow("at most 10000 parts, each a piece of the body");
 });
 
-test("how long a request's head is is told alike for both kinds", () => {
+test("a request's head length is checked for both framings", () => {
   const fieldsLength = 0x6c;
   const lineLength = 3 + 5 + 10;
   expect(isHeadWithin(example, lineLength + fieldsLength)).toBe(true);
@@ -60,7 +60,7 @@ test("how long a request's head is is told alike for both kinds", () => {
   expect(isHeadWithin(streamed, lineLength + fieldsLength - 7)).toBe(false);
 });
 
-test("interim answers are passed over, and zeros at the end", () => {
+test("interim responses and trailing zeros are skipped", () => {
   const answer = { status: 404, fields: [["x", "\u00e9"]], body: Uint8Array.of(110, 111) } as const;
   const written = writeResponse(answer);
   expect(readResponse(written)).toEqual(answer);
@@ -69,7 +69,7 @@ test("interim answers are passed over, and zeros at the end", () => {
   expect(readResponse(padded)).toEqual(answer);
 });
 
-test("what is none is refused, by what was expected", () => {
+test("malformed messages are refused with what was expected", () => {
   const expected = [
     [Uint8Array.of(), "a framing indicator, got the end"],
     [Uint8Array.of(3), "a request (framing indicator 0 or 2), got 3"],
@@ -82,7 +82,7 @@ test("what is none is refused, by what was expected", () => {
   expect(() => writeResponse(response)).toThrow("expected bytes");
 });
 
-test("how long a message is shows by powers of two alone, and never beyond a bound", () => {
+test("messages are padded to a power of two, up to a limit", () => {
   const lengths = (own: number, bytesMax = 9_000) => padded(new Uint8Array(own), bytesMax).length;
   expect([1, 1_024, 1_025, 4_097].map((own) => lengths(own))).toEqual([1_024, 1_024, 2_048, 8_192]);
   expect([8_193, 9_000, 9_001].map((own) => lengths(own))).toEqual([9_000, 9_000, 9_001]);

@@ -43,7 +43,7 @@ test("the RFC's key configuration is read, and its request opened", async () => 
   expect(readRequest(request)).toEqual({ ...read, fields: [], body: new Uint8Array() });
 });
 
-test("the RFC's answer is opened", async () => {
+test("the RFC's response is decrypted", async () => {
   const ephemeral = vector.sealedRequest.subarray(7, 39);
   const context = await setupRecipient(vector.privateKey, ephemeral, vector.info);
   const response = await openResponse({ ephemeral, context }, vector.sealedResponse);
@@ -51,7 +51,7 @@ test("the RFC's answer is opened", async () => {
   expect(readResponse(response)).toEqual({ status: 200, fields: [], body: new Uint8Array() });
 });
 
-test("a request and its answer go through, and for nobody else", async () => {
+test("a request and its response can be decrypted only by their own parties", async () => {
   const { privateKey, publicKey } = await generateKeyPair();
   const key = { id: 7, publicKey };
   const [asked, other] = await Promise.all([
@@ -68,7 +68,7 @@ test("a request and its answer go through, and for nobody else", async () => {
   await expect(openRequest(privateKey, elsewhere)).rejects.toThrow();
 });
 
-test("a key configuration is read as it was written, and others are refused", async () => {
+test("a key configuration survives a round trip, and unsupported ones are refused", async () => {
   const key = { id: 255, publicKey: (await generateKeyPair()).publicKey };
   const written = writeKeyConfig(key);
   expect(readKeyConfig(written)).toEqual(key);

@@ -13,7 +13,7 @@ const speaker = {
   quote: async () => ({ quote: "quoted", eventLog: "[]" }),
 };
 
-test("keys change every hour, and the one before is good for another", async () => {
+test("keys rotate every hour, and the previous key stays valid for another hour", async () => {
   let nowMs = 0;
   const ring = createKeyRing(() => nowMs);
   const { config } = await ring.statement(speaker);
@@ -30,7 +30,7 @@ test("keys change every hour, and the one before is good for another", async () 
   expect(await open()).toBe("unknown");
 });
 
-test("no key is told without a quote, which is asked for again", async () => {
+test("a key is not published without a quote, and a failed quote is retried", async () => {
   const ring = createKeyRing(() => 0);
   const quote = () => Promise.reject(new Error("the guest agent is away"));
   await expect(ring.statement({ ...speaker, quote })).rejects.toThrow("the guest agent is away");

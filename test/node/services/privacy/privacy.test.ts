@@ -56,7 +56,7 @@ async function ask(relay: Member, gateway: Member, asked: Partial<BinaryRequest>
   return { status: answer.status, body: JSON.parse(Buffer.from(answer.body).toString("utf8")) };
 }
 
-test("one member relays, and another answers by what is sealed alone", async () => {
+test("one member relays a request, and another responds using only the sealed content", async () => {
   const [a, b] = startMembers() as [Member, Member];
   const fields = [["authorization", "token"]] as const;
   const body = new Uint8Array(Buffer.from("hello"));
@@ -79,7 +79,7 @@ test("one member relays, and another answers by what is sealed alone", async () 
   ]);
 });
 
-test("how long a body is says the gateway, and not who sealed it", async () => {
+test("the gateway sets content-length itself, ignoring the client's", async () => {
   const [a, b] = startMembers() as [Member, Member];
   for (const length of ["abc", "1", "-5"]) {
     const post = { method: "POST", path: "/echo", fields: [["content-length", length]] } as const;
@@ -90,7 +90,7 @@ test("how long a body is says the gateway, and not who sealed it", async () => {
   }
 });
 
-test("a member that is told to relays for nobody, and answers all the same", async () => {
+test("a member with relaying turned off still acts as a gateway", async () => {
   const [a, b, c] = startMembers() as [Member, Member, Member];
   const tell = (relays: boolean) => a.tell({ member: a.wallet, relays });
   expect(tell(false)).toMatchObject({ status: 200, body: { member: a.wallet, relays: false } });
@@ -119,7 +119,7 @@ test("a member that is told to relays for nobody, and answers all the same", asy
   expect(a.tell(nobody)).toMatchObject({ status: 404, body: { code: "privacy.unknown" } });
 });
 
-test("members sign for their keys, and have their machines quote them", async () => {
+test("members sign their keys and attach a quote", async () => {
   const [a] = startMembers() as [Member];
   const { relay, keys } = await keysAt(a);
   expect(relay).toBe(a.wallet);
@@ -135,7 +135,7 @@ test("members sign for their keys, and have their machines quote them", async ()
   }
 });
 
-test("a relay hands requests to other members alone", async () => {
+test("a relay forwards requests only to other members", async () => {
   const [a, b] = startMembers() as [Member, Member];
   const { sealed } = await sealRequest(await keyFor(b, a), writeRequest({ ...plain, path: "/" }));
   const elsewhere = `0x${"99".repeat(20)}`;
@@ -150,7 +150,7 @@ test("a relay hands requests to other members alone", async () => {
   expect(large.status).toBe(413);
 });
 
-test("requests that never come whole keep nobody else out", async () => {
+test("incomplete requests do not block other clients", async () => {
   const [a, b] = startMembers() as [Member, Member];
   const stalled = Array.from({ length: 100 }, () => {
     const body = new ReadableStream({ start: (stream) => stream.enqueue(Uint8Array.of(1)) });
@@ -162,7 +162,7 @@ test("requests that never come whole keep nobody else out", async () => {
   expect(await Promise.race([first, ask(a, b, { path: "/" })])).toMatchObject({ status: 200 });
 });
 
-test("one address cannot take all places of a relay", async () => {
+test("one address cannot take all slots of a relay", async () => {
   const [a, b] = startMembers() as [Member, Member];
   const key = await keyFor(b, a);
   const from = async (address: string, path: string) => {
@@ -175,7 +175,7 @@ test("one address cannot take all places of a relay", async () => {
   expect((await from("192.0.2.2", "/")).status).toBe(200);
 });
 
-test("a request counts once, and what was sealed to another key is told so as the RFC has it", async () => {
+test("a replayed request is refused, and a wrong key returns the RFC's problem type", async () => {
   const [a, b, c] = startMembers() as [Member, Member, Member];
   const { sealed } = await sealRequest(await keyFor(b, a), writeRequest({ ...plain, path: "/" }));
   const both = await Promise.all([relayed(a, b.wallet, sealed), relayed(c, b.wallet, sealed)]);
@@ -186,7 +186,7 @@ test("a request counts once, and what was sealed to another key is told so as th
   expect(await misled.json()).toMatchObject({ type, code: "privacy.key" });
 });
 
-test("what a gateway cannot answer is told to the client alone, sealed", async () => {
+test("a gateway's errors are sealed, so only the client reads them", async () => {
   const [a, b] = startMembers() as [Member, Member];
   const refused = async (asked: Partial<BinaryRequest>) => {
     const { status, body } = await ask(a, b, asked);
@@ -203,7 +203,7 @@ test("what a gateway cannot answer is told to the client alone, sealed", async (
   expect((await ask(a, b, { path: "/", authority: "node2.test" })).status).toBe(200);
 });
 
-test("what is sealed has the bounds of HTTP's own port on its first line and headers", async () => {
+test("sealed requests have the same header size limit as plain HTTP", async () => {
   const [a, b] = startMembers() as [Member, Member];
   const half = "a&".repeat(httpLimits.headerBytesMax / 4);
   const tooLarge = { status: 431, body: { code: "request.headersTooLarge" } };

@@ -8,7 +8,7 @@ const row = (its: Partial<Replica>) =>
   ({ atMostOnce: true, stopAfterDisconnectMs: 30_000, state: "healthy", ...its }) as Replica;
 const heardSince = (index: number) => ({ heardSince: index }) as Member;
 
-test("of what must be the only one, the boot that the log names makes a container, and no other", async () => {
+test("only the boot that the log names creates an at-most-once replica's container", async () => {
   const boot = createBoot();
   const begins = (its: Partial<Replica>) => boot.begins(() => row(its), signal);
   expect(await begins({ boot: boot.id })).toBe(true);
@@ -20,7 +20,7 @@ test("of what must be the only one, the boot that the log names makes a containe
   expect(await boot.begins(() => rows.shift(), signal)).toBe(false);
 });
 
-test("what another boot has begun is gone once that one is surely over, and what ran here at once", () => {
+test("a replica is reported gone immediately if it ran here, and after the stop timeout if another boot started it", () => {
   let nowMs = 0;
   const boot = createBoot(() => nowMs);
   const goneOf = (its: Partial<Replica>, wasHere = false) => {

@@ -46,7 +46,7 @@ const making = {
   folder: "/",
 };
 
-test("a container says by which template it was made", async () => {
+test("a container is labelled with its template's hash", async () => {
   const workloadHost = hostOfOne();
   const template = specOf({ command: ["serve"], replicas: 3 });
   await makeContainer(workloadHost, { ...making, template, image });
@@ -65,7 +65,7 @@ test("a template of release e48c7c7e keeps its hash, so that its containers and 
   expect(templateHash({ ...spec, executable: ["/tmp"] })).not.toBe(hash);
 });
 
-test("a container is called after its replica and its member, unless somebody else has that name", async () => {
+test("a container is named after its replica and member, unless that name is taken", async () => {
   const wanted = { ...making, template: specOf({}), image };
   const workloadHost = hostOfOne();
   await makeContainer(workloadHost, wanted);
@@ -75,7 +75,7 @@ test("a container is called after its replica and its member, unless somebody el
   expect(other.nameOf()).toBeUndefined();
 });
 
-test("what an engine says of sealed variables is kept back, and its words on others are passed on", async () => {
+test("engine errors are redacted for replicas with sealed variables, and passed on otherwise", async () => {
   const json = async (_method: string, path: string) => {
     if (path === "/containers/create") throw new EngineError(400, "invalid variable: =opensesame");
     return [];
@@ -91,7 +91,7 @@ test("what an engine says of sealed variables is kept back, and its words on oth
   expect(said).not.toContain("opensesame");
 });
 
-test("a container has lost a folder that was removed and made anew", async () => {
+test("a container does not see a folder that was removed and recreated", async () => {
   const path = temporaryFolder();
   const { ino } = await stat(path);
   const sees = (folder: string | null) => seesFolder({ folder } as Container, path);
@@ -100,7 +100,7 @@ test("a container has lost a folder that was removed and made anew", async () =>
   ]);
 });
 
-test("a folder that the image declares hides no part of a volume, unless the owner asks for that", async () => {
+test("a volume that the image declares may not hide part of a named volume, unless it is listed as writable", async () => {
   const make = (path: string, its: object = {}) =>
     makeContainer(hostOfOne(), {
       ...making,

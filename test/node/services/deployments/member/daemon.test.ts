@@ -16,7 +16,7 @@ const made = (generation: number) => {
   return new Map([["web", { name: "web", spec, image: null, generation, by: null, ...times }]]);
 };
 
-test("what a tag stands for is looked up at once for a deployment that was removed and made anew", async () => {
+test("a tag is resolved immediately for a deployment that was removed and recreated", async () => {
   const { at, cluster } = inMemory([deployments]);
   const images = createResolver(at(deployments, cluster.members[0] ?? "", async () => null));
   for (const generation of [1, 2]) {

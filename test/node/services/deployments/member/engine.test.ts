@@ -19,7 +19,7 @@ async function engineThat(answers: RequestListener): Promise<string> {
   return socket;
 }
 
-test("a call is what the engine reads, and its answer is what the engine said", async () => {
+test("the client sends the request to the engine and returns its response", async () => {
   const socket = await engineThat(async (request, response) => {
     const { method, url } = request;
     response.end(JSON.stringify({ method, url, body: (await request.toArray()).join("") }));
@@ -30,7 +30,7 @@ test("a call is what the engine reads, and its answer is what the engine said", 
   expect(answer).toEqual({ method: "POST", url, body: '{"Image":"web"}' });
 });
 
-test("a refusal has the engine's own words", async () => {
+test("an engine error carries the engine's message", async () => {
   const socket = await engineThat((_, response) =>
     response.writeHead(409).end('{"message":"port is already allocated"}'),
   );
@@ -53,7 +53,7 @@ test.each([
     patienceMs,
   ],
 ] satisfies [string, RequestListener, RegExp, number][])(
-  "one that %s is away",
+  "an engine that %s is unreachable",
   async (_, does, message, silenceMsMax) => {
     const engine = engineAt(await engineThat(does));
     const asked = engine.json("GET", "/info", { silenceMsMax });
@@ -64,7 +64,7 @@ test.each([
   },
 );
 
-test("one that is not there is away, and what is no engine gives no capacity", async () => {
+test("a missing socket is unreachable, and a server that is not an engine gives no capacity", async () => {
   const asked = engineAt("/nowhere/engine.sock").json("GET", "/info");
   await expect(asked).rejects.toMatchObject({
     status: 0,
@@ -75,12 +75,12 @@ test("one that is not there is away, and what is no engine gives no capacity", a
   await expect(findWorkloadHost(socket, whose)).rejects.toThrow("is no container engine");
 });
 
-test("what follows the most that is wanted is passed over", async () => {
+test("response bytes beyond the limit are dropped", async () => {
   const socket = await engineThat((_, response) => response.end("a".repeat(1_000_000)));
   expect(await engineAt(socket).bytes("GET", "/logs", {}, 10)).toEqual(Buffer.from("a".repeat(10)));
 });
 
-test("what a container printed is read from its frames, also from a torn one", () => {
+test("container output is decoded from frames, including a truncated one", () => {
   const frame = (stream: number, text: string, length = text.length) =>
     Buffer.from([stream, 0, 0, 0, 0, 0, 0, length, ...Buffer.from(text)]);
   const framed = Buffer.concat([frame(1, "one\n"), frame(2, "two\n"), frame(1, "thr", 6)]);
@@ -92,7 +92,7 @@ test.each([
   [null, 819],
   [100, 100],
   [5_000, 1_024],
-])("a member with 1024 MB that is told to lend %j lends %i", async (told, memoryMb) => {
+])("a member with 1024 MB that is configured to lend %j lends %i", async (told, memoryMb) => {
   const socket = await engineThat(({ url = "" }, response) => {
     response.statusCode = url.startsWith("/containers/") ? 404 : 200;
     response.end(JSON.stringify({ NCPU: 2, MemTotal: 2 ** 30 }));
@@ -110,7 +110,7 @@ test("Podman is refused", async () => {
   await expect(found).rejects.toThrow(/is Podman, .*; expected Docker's Engine$/);
 });
 
-test("no workload gets a network whose engine has left out an option", async () => {
+test("a network is refused if the engine dropped one of its options", async () => {
   const networks: object[] = [];
   const socket = await engineThat(({ method }, response) => {
     if (method === "POST") networks.push({ Name: "dstack-cluster-a-closed", Options: {} });
@@ -124,7 +124,7 @@ test("no workload gets a network whose engine has left out an option", async () 
   expect(networks).toHaveLength(1);
 });
 
-test("a replica that uses others, without egress, leaves its machine with no address for replies", async () => {
+test("a replica with uses but no egress sends packets from an address that gets no replies", async () => {
   const networks: object[] = [];
   const socket = await engineThat(async (request, response) => {
     const body = Buffer.concat(await request.toArray()).toString();

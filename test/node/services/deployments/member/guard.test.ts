@@ -65,7 +65,7 @@ function containerOf(Id: string, its: object, commandMiB: number): Container {
   return { Id, Labels, Command: "a".repeat(commandMiB * 2 ** 20) };
 }
 
-test("it ends what must not run on alone, however long the commands of others are", async () => {
+test("the guard removes a disconnected member's guarded containers, even if others have very long commands", async () => {
   const { removed } = await guardOn([
     containerOf("1-0", {}, 20),
     containerOf("2-0", { [aloneLabel]: "5000" }, 15),
@@ -74,7 +74,7 @@ test("it ends what must not run on alone, however long the commands of others ar
   expect(removed).not.toContain("/containers/1-0");
 });
 
-test("it says so where the engine's list is too long for it", async () => {
+test("the guard reports a container list that is too long to read", async () => {
   const { folder } = await guardOn([containerOf("2-0", { [aloneLabel]: "5000" }, 17)]);
   const answer = () =>
     new Promise((resolve) => {

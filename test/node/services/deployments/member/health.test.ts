@@ -40,11 +40,11 @@ function reached(exitCode = 0) {
   };
 }
 
-test.each([200, 204, 302])("an answer of %i is well", async (status) => {
+test.each([200, 204, 302])("a response with status %i is healthy", async (status) => {
   await ask(http(`/${status}`), reached());
 });
 
-test("a server that answers only to its own name is asked by that name", async () => {
+test("an HTTP check sends the configured Host header", async () => {
   await expect(ask(http("/up"), reached())).rejects.toThrow("/up answered 400");
   await ask({ ...http("/up"), host: "shop.example" }, reached());
 });
@@ -57,11 +57,11 @@ test.each([
     { kind: "tcp" as const, ...often, port: 1 },
     "port 1: no answer; expected the container to listen at 0.0.0.0:1",
   ],
-])("what is wrong is said: %j", async (health, message) => {
+])("a failed check reports the reason: %j", async (health, message) => {
   await expect(ask(health, reached())).rejects.toThrow(message);
 });
 
-test("a port where an engine's proxy hangs up is not well, and one whose server speaks first is", async () => {
+test("a TCP check fails if the engine's proxy hangs up, and passes if the server speaks first", async () => {
   const greeted = async (greet: (caller: Socket) => void) => {
     const front = createTcpServer(greet);
     const address = { host: "127.0.0.1", port: await listenLocally(front) };
@@ -71,7 +71,7 @@ test("a port where an engine's proxy hangs up is not well, and one whose server 
   await expect(greeted((caller) => caller.end())).rejects.toThrow("port 8000: no answer; expected");
 });
 
-test("a port that takes calls is well, and so is a command that ends with 0", async () => {
+test("a port that accepts connections is healthy, and so is a command that exits with 0", async () => {
   await ask({ kind: "tcp", port, ...often }, reached());
   const health = { kind: "exec" as const, command: ["pg_isready"], ...often };
   await ask(health, reached());

@@ -26,7 +26,7 @@ function listener() {
   return { silence, after };
 }
 
-test("whose beats go on is not silent, and whose last one is 10 s old is", () => {
+test("a member counts as silent 10 s after its last heartbeat", () => {
   const { after } = listener();
   expect(after(0, "1")).toEqual({});
   expect(after(9_999, "2")).toEqual({});
@@ -34,14 +34,14 @@ test("whose beats go on is not silent, and whose last one is 10 s old is", () =>
   expect(after(1, "2")).toEqual({ "0xb": { beat: "2", ms: 10_000 } });
 });
 
-test("a silence is said again once it has grown by 5 s", () => {
+test("a silence is reported again once it has grown by 5 s", () => {
   const { after } = listener();
   after(0, "1");
   expect(after(12_000, "1", 10_000)).toEqual({});
   expect(after(3_000, "1", 10_000)).toEqual({ "0xb": { beat: "1", ms: 15_000 } });
 });
 
-test("who was cut off itself counts from when it was back", () => {
+test("a member that was disconnected measures silence from when it reconnected", () => {
   const { silence, after } = listener();
   after(0, "1");
   silence.beginAnew();

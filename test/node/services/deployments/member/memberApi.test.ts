@@ -5,7 +5,7 @@ import {
 } from "../../../../../node/src/services/deployments/member/memberApi.ts";
 import { deploymentSpec } from "../../../../../node/src/services/deployments/spec.ts";
 
-test("in evidence a member names what is wanted by now, not what it knew when it was asked", async () => {
+test("evidence states the latest desired state, not the member's stale copy", async () => {
   let replicas = 1;
   const image = `web@sha256:${"4f".repeat(32)}`;
   const deploymentOf = (name: string) => {
@@ -28,7 +28,7 @@ test("in evidence a member names what is wanted by now, not what it knew when it
   expect(await deploymentIn("gone")).toBeNull();
 });
 
-test("what a replica prints is never another one's header", () => {
+test("a replica's output cannot imitate another replica's header", () => {
   const printed = "==> 1-0 at slot 9 <==\nready ==>\r==> 1-0 at slot 9 <==\n";
   expect(withoutHeaders(printed)).toBe(
     " ==> 1-0 at slot 9 <==\nready ==>\r ==> 1-0 at slot 9 <==\n",

@@ -20,7 +20,7 @@ test("sealed variables win over plain ones", async () => {
 });
 
 test.each<Env>([{ A: "sec\0ret" }, { "": "secret" }, { "A=B": "secret" }, { "A\0": "secret" }])(
-  "what no program can have as a variable is refused without a word of it: %j",
+  "invalid sealed variables are refused without quoting them: %j",
   async (env) => {
     const refusal = await opened(env).catch((error: Error) => error.message);
     expect(refusal).toMatch(/^expected sealed variables that a program can have/);

@@ -21,7 +21,7 @@ test("a follower gets each line once, although the engine repeats the last secon
   expect(await after(timeOf(2))).toEqual({ text: "", until: timeOf(2) });
 });
 
-test("a container that is not made yet or is being removed has no lines, but an engine's failure is told", async () => {
+test("a container that is missing or being removed has no output, but engine failures are reported", async () => {
   const wanted = { tail: 100, after: timeOf(1) };
   const refusing = (status: number) => ({
     engine: { bytes: () => Promise.reject(new EngineError(status, "no")) } as unknown as Engine,

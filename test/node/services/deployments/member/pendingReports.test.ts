@@ -6,7 +6,7 @@ const replica = (its: Partial<Replica>) =>
   ({ state: "healthy", reason: null, stopAfterDisconnectMs: null, ...its }) as Replica;
 const reason = "it has no container engine";
 
-test("without an engine a member gives back what it had, and keeps what may run but once", () => {
+test("a member without an engine gives up its replicas, except those that must not run twice", () => {
   const own = new Map([
     ["web/1-0", replica({})],
     ["once/2-0", replica({ stopAfterDisconnectMs: 30_000 })],
@@ -18,7 +18,7 @@ test("without an engine a member gives back what it had, and keeps what may run 
   expect(Object.keys(said.replicas)).toEqual(["once/2-0"]);
 });
 
-test("it says so once", () => {
+test("a member without an engine reports a waiting replica only once", () => {
   const own = new Map([
     ["once/2-0", replica({ stopAfterDisconnectMs: 30_000, state: "exited", reason })],
   ]);

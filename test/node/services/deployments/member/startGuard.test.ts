@@ -11,7 +11,7 @@ import {
 import { createGuarded } from "../../../../../node/src/services/deployments/member/startGuard.ts";
 import { temporaryFolder } from "../../../../support/folders.ts";
 
-test("the first guard of a machine leaves its image for all that follow", async () => {
+test("the guard's image is created once per machine", async () => {
   let images = 0;
   const answers = (path: string) => {
     if (path.startsWith("/images/") && images === 0) throw new EngineError(404, "no such image");

@@ -8,11 +8,11 @@ const samples = {
   cpu_stats: { cpu_usage: { total_usage: 7.5e9 } },
 };
 
-test("use is processor time by the clock, and memory without cached files", () => {
+test("usage is CPU time per elapsed time, and memory without cached files", () => {
   const memory = { usage: 30 * 2 ** 20, stats: { inactive_file: 10 * 2 ** 20 } };
   expect(usageIn({ ...samples, memory_stats: memory })).toEqual({ cpu: 0.25, memoryMb: 20 });
 });
 
-test("a container that has ended has no figures", () => {
+test("a container that has exited has no usage", () => {
   expect(usageIn({ ...samples, memory_stats: {} })).toBeNull();
 });

@@ -66,7 +66,7 @@ async function answerTo(sent: string): Promise<string> {
 const get = (path: string) => answerTo(`GET ${path} HTTP/1.1\r\nHost: member\r\n\r\n`);
 const bodyOf = (answer: string) => JSON.parse(answer.split("\r\n\r\n")[1] ?? "");
 
-test("it says who asks, and gives secrets of the deployment's own name alone", async () => {
+test("the socket returns the workload's identity, and only its own deployment's secrets", async () => {
   for (const path of ["/", "//", "/secrets/.."]) {
     expect(bodyOf(await get(path))).toMatchObject({ ...asker, member: address("a") });
   }
@@ -79,12 +79,12 @@ test.each([
   ...["/secrets/", "/secrets/../api/x", "/secrets/..%2Fapi%2Fx"],
   ...["/secrets/%2e%2e/env", "/secrets/a/b", "/secrets//env", `/secrets/${"a".repeat(65)}`],
   ...["/secrets/a%00", "/secret/a", "/quote/a", "http://member/secrets/a", "*", "\0", ""],
-])("%j is the name of nothing", async (path) => {
+])("the path %j is refused", async (path) => {
   expect(await get(path)).toMatch(/^HTTP\/1\.1 (400|404) /);
   expect(asked).toEqual([]);
 });
 
-test("a nonce that is none, another method and a head without end are refused", async () => {
+test("an invalid nonce, another method and an oversized request head are refused", async () => {
   expect(await get(`/quote?nonce=${"00".repeat(33)}`)).toContain("at most 32 bytes");
   expect(await get("/quote?nonce=xy")).toContain("HTTP/1.1 400 Bad Request");
   expect(await answerTo("POST / HTTP/1.1\r\n\r\n")).toContain("HTTP/1.1 405");
@@ -93,13 +93,13 @@ test("a nonce that is none, another method and a head without end are refused", 
   );
 });
 
-test("requests that wait for no answer get one, and keep the member from nothing", async () => {
+test("pipelined requests get one response, and do not block the member", async () => {
   const many = "GET /secrets/a HTTP/1.1\r\n\r\n".repeat(100_000);
   expect((await answerTo(many)).match(/HTTP\/1\.1/g)).toHaveLength(1);
   expect(asked).toHaveLength(1);
 });
 
-test("a thousand callers that say nothing are turned away, and the next one is heard", async () => {
+test("a thousand idle connections are dropped, and the next caller is served", async () => {
   const callers = Array.from({ length: 1_000 }, call);
   const closed = callers.map(gone);
   const isLeft = () => callers.filter(({ destroyed }) => !destroyed).length;
@@ -110,7 +110,7 @@ test("a thousand callers that say nothing are turned away, and the next one is h
   expect(await readdir(join(folder, "7-0"))).toEqual(["member.sock"]);
 });
 
-test("its machine makes two quotes for it at a time", async () => {
+test("a workload gets at most two quotes at a time", async () => {
   const { promise, resolve: open } = Promise.withResolvers<void>();
   gate = promise;
   const answers = [get("/quote"), get("/quote"), get("/quote")];
@@ -120,7 +120,7 @@ test("its machine makes two quotes for it at a time", async () => {
   expect(all.filter((answer) => answer.startsWith("HTTP/1.1 200"))).toHaveLength(2);
 });
 
-test("its quote is none of a member's, and none that signs in as what the members run", async () => {
+test("a workload's quote cannot pass as a member's, or be used to sign in as the members' app", async () => {
   const { text } = bodyOf(await get(`/quote?nonce=${"ab".repeat(32)}`));
   const nonce = "ab".repeat(32);
   expect(text).toBe(workloadStatement({ member: address("a"), chain }, asker, nonce));

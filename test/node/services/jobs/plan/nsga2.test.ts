@@ -30,7 +30,7 @@ function schaffer(evaluationsMax: number) {
   return { front: front.map(({ genes }) => genes), judged };
 }
 
-test("it finds the compromises, from one end to the other and evenly", () => {
+test("the search covers the whole Pareto front evenly", () => {
   const { front } = schaffer(1_000);
   expect(front.length).toBeGreaterThanOrEqual(20);
   expect(Math.min(...front)).toBeCloseTo(0, 0);
@@ -41,12 +41,12 @@ test("it finds the compromises, from one end to the other and evenly", () => {
   expect(Math.max(...gaps)).toBeLessThan(0.3);
 });
 
-test("it judges as often as it may, and the seeds in any case", () => {
+test("the search respects its evaluation limit, but always evaluates the seeds", () => {
   expect(schaffer(57).judged).toHaveLength(57);
   expect(schaffer(0).judged).toEqual([-100, 90]);
 });
 
-test("who fails less is better, and the first failing counts most", () => {
+test("fewer violations dominate, and the first kind of violation counts most", () => {
   const failing = (...failings: readonly number[]): Judged => ({ failings, merits: [0] });
   expect(dominates(failing(0, 9), failing(1, 0))).toBe(true);
   expect(dominates(failing(1, 0), failing(0, 9))).toBe(false);
@@ -59,7 +59,7 @@ const point = fc.record({
 });
 const points = fc.array(point, { minLength: 1, maxLength: 30 });
 
-test("without a search, the front is made of those that no other one dominates", () => {
+test("the front without a search consists of the non-dominated seeds", () => {
   fc.assert(
     fc.property(points, (points) => {
       const front = evolve<Judged>({
@@ -78,7 +78,7 @@ test("without a search, the front is made of those that no other one dominates",
   );
 });
 
-test("a seed that was crowded out still keeps away what it dominates", () => {
+test("a seed that was crowded out still excludes the solutions that it dominates", () => {
   const [left, right, middle, crowded] = ["0,10", "12,-5", "4,4", "10,0"] as const;
   // The first child replaces the middle one, and the second child replaces the first. Only `crowded` is better than
   // the second.
