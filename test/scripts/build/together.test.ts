@@ -58,7 +58,7 @@ test("a script that is killed fails, and its last lines are repeated", async () 
   expect(code).toBe(1);
 });
 
-test("a program that a script leaves behind does not keep the run from ending", async () => {
+test("a process that a script leaves behind does not block the end of the run", async () => {
   const cwd = temporaryFolder();
   onTestFinished(() => void process.kill(Number(readFileSync(join(cwd, "pid"), "utf8"))));
   expect((await together(["test:orphan"], cwd)).code).toBe(0);

@@ -5,7 +5,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { copyInto } from "../../../scripts/lab/disks.ts";
 import { temporaryFolder } from "../../support/folders.ts";
 
-test("a disk is copied without what belongs to running processes: locks and sockets", async () => {
+test("a disk is copied without locks and sockets", async () => {
   const folder = temporaryFolder();
   const door = createServer();
   onTestFinished(() => void door.close());

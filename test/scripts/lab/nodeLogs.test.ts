@@ -3,7 +3,7 @@ import { readNodeLog } from "../../../scripts/lab/nodeLogs.ts";
 
 const line = (said: object) => JSON.stringify({ level: "info", ...said });
 
-test("a node's log tells each election it won, by boot, and how it ended", () => {
+test("a node's log yields the elections that each boot won, and its exits", () => {
   const text = [
     line({ pid: 11, msg: "starting" }),
     line({ pid: 11, event: "became-leader", term: 3 }),
@@ -19,7 +19,7 @@ test("a node's log tells each election it won, by boot, and how it ended", () =>
   });
 });
 
-test("a crash that nobody caught is told in Node's own words", () => {
+test("an uncaught error is reported with Node.js's own message", () => {
   const text = [
     line({ pid: 11, msg: "starting" }),
     "file:///app/node/src/main.ts:1",
@@ -33,7 +33,7 @@ test("a crash that nobody caught is told in Node's own words", () => {
   ]);
 });
 
-test("a line that was cut short by kill -9 tells nothing", () => {
+test("a line that was truncated by kill -9 is ignored", () => {
   expect(readNodeLog("node1", '{"event":"became-leader","te')).toEqual({
     elections: [],
     endings: [],

@@ -3,7 +3,7 @@ import { type Context, prepare } from "../../../scripts/local/context.ts";
 import { findBasePort } from "../../../scripts/target/ports.ts";
 import { temporaryFolder } from "../../support/folders.ts";
 
-test("of two starts at one moment one gets the data directory, the other is told who has it", async () => {
+test("only one of two concurrent starts gets the data directory, and the other's error names the holder", async () => {
   const options = { dataDir: temporaryFolder(), basePort: await findBasePort(1), nodeCount: 1 };
 
   const outcomes = await Promise.allSettled([prepare(options), prepare(options)]);

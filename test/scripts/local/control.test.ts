@@ -64,7 +64,7 @@ async function open(
   return { control, path };
 }
 
-test("a request is carried out with its options, and each step is passed on", async () => {
+test("a request is executed with its options, and its progress is forwarded", async () => {
   const layout = await place(true);
   const asked: unknown[] = [];
   await open(layout, {
@@ -84,7 +84,7 @@ test("a request is carried out with its options, and each step is passed on", as
   expect(lines).toEqual(["one", "two"]);
 });
 
-test("a fault is carried out, and what was done is passed on", async () => {
+test("a fault is executed, and its result is forwarded", async () => {
   const layout = await place(true);
   const asked: FaultRequest[] = [];
   await open(layout, refusing, {
@@ -103,7 +103,7 @@ test("a fault is carried out, and what was done is passed on", async () => {
   expect(lines).toEqual(["node2 killed"]);
 });
 
-test("what is done to nodes is told of each", async () => {
+test("the active faults of each node are returned", async () => {
   const layout = await place(true);
   const notes = [
     { number: 1, text: "clock +1h", hampers: false },
@@ -113,7 +113,7 @@ test("what is done to nodes is told of each", async () => {
   expect(await requestNotes(layout)).toEqual(notes);
 });
 
-test("a refusal arrives in its own words", async () => {
+test("a rejection reaches the client with its original message", async () => {
   const layout = await place(true);
   await open(layout, refusing);
   await expect(requestChange(layout, joinRequest, () => undefined)).rejects.toThrow("no room");
@@ -152,7 +152,7 @@ test.for([
   expect(answer.reason).toContain(expected);
 });
 
-test("a request without an end is hung up on", async () => {
+test("an overlong request closes the connection", async () => {
   const { path } = await open(await place(true), refusing);
   const socket = connect(path);
   socket.on("error", () => undefined);
@@ -160,7 +160,7 @@ test("a request without an end is hung up on", async () => {
   expect(await text(socket)).toBe("");
 });
 
-test("whoever hangs up is not waited for any more", async () => {
+test("the server stops waiting for a change when the client disconnects", async () => {
   const layout = await place(true);
   const left = Promise.withResolvers<void>();
   const { path } = await open(layout, {
@@ -177,7 +177,7 @@ test("whoever hangs up is not waited for any more", async () => {
   await left.promise;
 });
 
-test("a starter that ends before it answers is named as the reason", async () => {
+test("the error says so if the starter exits before it responds", async () => {
   const layout = await place(true);
   const { socketDir } = JSON.parse(await readFile(layout.record, "utf8")) as ClusterRecord;
   const { createServer } = await import("node:net");
@@ -188,7 +188,7 @@ test("a starter that ends before it answers is named as the reason", async () =>
   await expect(asked).rejects.toThrow("the starter ended before it answered");
 });
 
-test("without a running cluster the way to start one is named", async () => {
+test("the error names the start command if no cluster runs", async () => {
   const nowhere = layoutOf(temporaryFolder());
   const start = `\`npx dstack-cluster start --data-dir ${nowhere.dataDir}\``;
   const asked = requestChange(nowhere, joinRequest, () => undefined);

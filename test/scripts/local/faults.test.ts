@@ -61,7 +61,7 @@ test.for([
   ["pause", 4, "signal 3 SIGSTOP", "node4 paused"],
   ["resume", 4, "signal 3 SIGCONT", "node4 resumed"],
   ["start", 3, "restart 2", "node3 started"],
-] as const)("%s %i", async ([act, number, wanted, said]) => {
+] as const)("the fault %s is applied to node %i", async ([act, number, wanted, said]) => {
   const { faults, done, reported } = place();
   expect(await faults.carryOut({ kind: "node-fault", act, number })).toBe(said);
   expect(done).toEqual([wanted]);
@@ -73,7 +73,7 @@ test.for([
   ["start-chain", "start chain"],
   ["stop-agents", "signal agents SIGKILL"],
   ["start-agents", "start agents"],
-] as const)("%s", async ([act, wanted]) => {
+] as const)("the fault %s is applied to the cluster", async ([act, wanted]) => {
   const { faults, done } = place();
   await faults.carryOut({ kind: "part-fault", act });
   expect(done).toEqual([wanted]);
@@ -82,7 +82,7 @@ test.for([
 test.for([
   ["kill", 2, "node2 is unknown; expected one of node1, node3, node4"],
   ["kill", 5, "node5 is unknown; expected one of"],
-] as const)("%s %i is refused", async ([act, number, reason]) => {
+] as const)("the fault %s on node %i is rejected", async ([act, number, reason]) => {
   const { faults, done, reported } = place();
   await expect(faults.carryOut({ kind: "node-fault", act, number })).rejects.toThrow(reason);
   expect([...done, ...reported]).toEqual([]);
@@ -91,7 +91,7 @@ test.for([
 test.for([
   ["pause", 3, "node3 does not run"],
   ["start", 1, "node1 runs already"],
-] as const)("%s %i changes nothing", async ([act, number, said]) => {
+] as const)("the fault %s on node %i changes nothing", async ([act, number, said]) => {
   const { faults, done } = place();
   expect(await faults.carryOut({ kind: "node-fault", act, number })).toBe(said);
   expect(done).toEqual([]);
@@ -109,7 +109,7 @@ function notingLevers(pulled: unknown[]): Levers {
   };
 }
 
-test("levers are pulled and let go, on nodes that are there", async () => {
+test("network faults are applied and cleared, only on existing nodes", async () => {
   const pulled: unknown[] = [];
   const { faults } = place(notingLevers(pulled));
   const partition = { kind: "partition", numbers: [1, 3], oneWay: false } as const;
@@ -124,15 +124,18 @@ test.for([
   { kind: "partition", numbers: [1], oneWay: false },
   { kind: "clock", numbers: [1], offMs: 1 },
   { kind: "node-fault", act: "clone", number: 1 },
-] as const)("without levers, %j names the start that makes them", async (request) => {
-  const { faults } = place();
-  await expect(faults.carryOut(request)).rejects.toThrow(
-    "start it by `npx dstack-cluster start --faults`",
-  );
-  await faults.carryOut({ kind: "part-fault", act: "let-go" });
-});
+] as const)(
+  "the fault %j names `start --faults` if fault injection is disabled",
+  async (request) => {
+    const { faults } = place();
+    await expect(faults.carryOut(request)).rejects.toThrow(
+      "start it by `npx dstack-cluster start --faults`",
+    );
+    await faults.carryOut({ kind: "part-fault", act: "let-go" });
+  },
+);
 
-test("a clone is started once, shown beside its node, and ended", async () => {
+test("a clone is started only once, listed with its node, and stopped", async () => {
   const { faults, done } = place(notingLevers([]));
   const clone = { kind: "node-fault", act: "clone", number: 1 } as const;
   await faults.carryOut(clone);

@@ -8,7 +8,7 @@ import { temporaryFolder } from "../../support/folders.ts";
 const waitMs = 1;
 const leaderless = "no active leader is known; it waits for members in slot 1";
 
-test("a node that waits for the others is waited for while one of them reads its snapshot", async () => {
+test("the start keeps waiting while any node is reading its snapshot", async () => {
   let read = 0;
   const cluster = await clusterOf([
     () => (read < 100 ? leaderless : null),
@@ -18,7 +18,7 @@ test("a node that waits for the others is waited for while one of them reads its
   await waitUntilServing(cluster, [1, 2], waitMs);
 });
 
-test("nodes are given up once none of them gets on with its snapshot", async () => {
+test("the start times out once no node makes progress with its snapshot", async () => {
   const cluster = await clusterOf([
     () => leaderless,
     () => "it waits for its snapshot, of which 5 % is read",
@@ -35,11 +35,11 @@ test.each([
   [leaderless, "is starting, and waits for members in slot 1"],
   ["the node is starting: it waits for its chain", "is starting, and waits for its chain"],
   ["the disk is full", "the disk is full"],
-])("a start that takes long tells of %j without alarm: %j", (reason, told) => {
+])("a slow start reports the reason %j as %j", (reason, told) => {
   expect(startingText(reason)).toBe(told);
 });
 
-test("a start waits for as many blocks more as the nodes want for a confirmation", async () => {
+test("the start's timeout grows with the number of confirmations", async () => {
   const cluster = await clusterOf([]);
   const slow = (CONFIRMATIONS: string) => {
     const record = () => ({ ...cluster.record(), blockTimeSeconds: 12 });

@@ -33,7 +33,7 @@ test("files are not counted as tests", () => {
   expect(countTests(" Test Files  3 failed | 38 passed (41)\n")).toEqual({ passed: 0, failed: 0 });
 });
 
-test("the last line tells, and the exit code agrees", async () => {
+test("the last line has the totals, and the exit code matches them", async () => {
   expect(await summary(vitestPassed, [passedStep])).toEqual({
     last: "310 passed, 0 failed",
     code: 0,
@@ -51,11 +51,11 @@ test("a step that fails without a failed test counts as one", async () => {
   });
 });
 
-test("a check in which nothing ran has not passed", async () => {
+test("a check in which no test ran fails", async () => {
   expect(await summary("", [])).toEqual({ last: "0 passed, 0 failed", code: 1 });
 });
 
-test("each step is shown with its times, and all of them together", () => {
+test("the summary shows each step's times and their total", () => {
   expect(describeSteps(parseSteps(`${passedStep}\n${failedStep}\n`))).toBe(
     [
       "     time    cores",

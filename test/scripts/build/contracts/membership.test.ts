@@ -110,7 +110,7 @@ test("nodes register with proofs as dstack emits them, and mandate 1 begins", as
   });
 });
 
-test("two of three members end the mandate by signing, and anyone brings their signatures", async () => {
+test("two of three members end the mandate with signatures that anyone can submit", async () => {
   const [{ address: leader }] = nodes as [PrivateKeyAccount];
   const message = { mandate: 1n, leader, successor: 2, deadline: 2n ** 64n - 1n };
   const typedData = {
@@ -130,7 +130,7 @@ test("two of three members end the mandate by signing, and anyone brings their s
   expect(await contract.read.cluster()).toMatchObject({ mandate: 2n, leader: 2 });
 });
 
-test("a verifier beside the contract finds entries and keys under what a quorum signed", async () => {
+test("the receipt verifier accepts entries and keys under a checkpoint that a quorum signed", async () => {
   const verifier = await deployVerifier();
   const entries = logOf(["first", "second", "third", "fourth", "fifth"]);
   const hashes = entries.map((entry) => entry.hash);

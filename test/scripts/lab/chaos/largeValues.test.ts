@@ -7,7 +7,7 @@ test("every second transaction puts a value that nodes keep in a file", () => {
   expect(ids.map(encodeValue).map(decodeValue)).toEqual(ids);
 });
 
-test("a large value with a wrong or missing byte is not taken for its transaction's", () => {
+test("a large value with a wrong or missing byte does not decode to its transaction's id", () => {
   const value = encodeValue("t0-2");
   for (let at = 0; at < value.length; at += 1) {
     expect(decodeValue(`${value.slice(0, at)}?${value.slice(at + 1)}`)).not.toBe("t0-2");

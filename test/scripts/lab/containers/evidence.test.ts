@@ -6,7 +6,7 @@ const start = line({ version: "0.1.0", msg: "starting" });
 const election = (term: number) => line({ event: "became-leader", term, msg: "became-leader" });
 const printed = (...lines: readonly string[]) => ({ stdout: `${lines.join("\n")}\n`, stderr: "" });
 
-test("two boots of a container, of one process id, are two boots", () => {
+test("two boots of a container are told apart although they share a process id", () => {
   const log = printed(start, election(3), election(4), start, election(4));
   expect(reportsIn("node1", log).elections).toEqual([
     { node: "node1", boot: "boot 1", term: 3 },
@@ -15,7 +15,7 @@ test("two boots of a container, of one process id, are two boots", () => {
   ]);
 });
 
-test("an end that a boot chose is told, and a crash of any boot", () => {
+test("deliberate exits and crashes are both reported", () => {
   const ended = line({ exitCode: 70, why: "the logs differ", msg: "ending" });
   const stderr = "TypeError: no\n    at x.js:1\n\nNode.js v24.1.0\n";
   expect(reportsIn("node2", { ...printed(start, ended), stderr }).endings).toEqual([
@@ -24,12 +24,12 @@ test("an end that a boot chose is told, and a crash of any boot", () => {
   ]);
 });
 
-test("a log that does not begin with a start is refused: boots could not be told apart", () => {
+test("a log that does not begin with a start line is rejected", () => {
   expect(() => reportsIn("node3", printed(election(2)))).toThrow(
     "node3's log does not begin with its start",
   );
 });
 
-test("a container that never started has said nothing", () => {
+test("a container that never started has no elections or exits", () => {
   expect(reportsIn("node1-clone", printed())).toEqual({ elections: [], endings: [] });
 });

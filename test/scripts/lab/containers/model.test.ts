@@ -92,7 +92,7 @@ function service(name: string): Service {
   return found;
 }
 
-test("each pair of nodes has a network to itself, on which alone it knows the other's name", () => {
+test("each pair of nodes has its own network, the only one on which their aliases resolve", () => {
   const links = Object.keys(model.networks).filter((name) => name.startsWith("link-"));
   expect(links.sort()).toEqual([
     "link-1-2",
@@ -134,20 +134,20 @@ test("a node has its own endpoints, agent, disk and clock", () => {
   expect(command).toEqual(["node", "--flag", ...preloads, "main.js"]);
 });
 
-test("without a proxy nodes speak to the chain themselves", () => {
+test("nodes connect directly to the chain if there is no proxy", () => {
   const { node1 } = modelWith({ rpcUrlOf: null }).services;
   expect(node1).toMatchObject({ environment: { RPC_URLS: "http://chain:8545" } });
 });
 
-describe("for as many nodes as there are", () => {
-  test("agents are simulated, and waited for", () => {
+describe("the model scales with the number of nodes", () => {
+  test("every node gets a simulated agent, and the health check waits for the last one", () => {
     expect(service("simulator").command).toContain("--instances=4");
     expect(service("simulator")).toMatchObject({
       healthcheck: { test: ["CMD", "test", "-S", "/cluster/sockets/node4/dstack.sock"] },
     });
   });
 
-  test("tokens are minted", () => {
+  test("the set-up gets every node's agent, to mint its token", () => {
     const agents = [1, 2, 3, 4].map(
       (number) => `node${number}=/cluster/sockets/node${number}/dstack.sock`,
     );
@@ -155,12 +155,12 @@ describe("for as many nodes as there are", () => {
   });
 });
 
-test("the chain is published on the loopback alone, by a network that can be", () => {
+test("the chain is published only on loopback, through a non-internal network", () => {
   expect(service("chain").ports).toMatchObject([{ host_ip: "127.0.0.1", published: "20464" }]);
   expect(Object.keys(service("chain").networks)).toEqual(["back", "front"]);
 });
 
-test("everything runs as the host's user, on the host's folders, from images that are there", () => {
+test("all services run as the host's user, with bind mounts and prebuilt images", () => {
   for (const each of Object.values(model.services)) {
     expect(each).toMatchObject({ user: "0:0", read_only: true });
     expect(each).not.toHaveProperty("build");

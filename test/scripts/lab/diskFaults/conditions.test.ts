@@ -32,7 +32,7 @@ function writingNode() {
   return { conditions, write };
 }
 
-test("a full disk refuses its node's writes until it is healed, and not its output", async () => {
+test("a full disk fails its node's data writes until it is healed, but not its log output", async () => {
   const { conditions, write } = writingNode();
   const heal = await conditions.impair(1, { delayMs: 0, isFull: true });
   expect(write()).toMatchObject([{ code: "ENOSPC" }, { code: "ENOSPC" }]);

@@ -21,7 +21,7 @@ import {
 const paused = { ...down, process: "paused", trouble: "paused" } as const;
 const lonely = withNode(withNode(wellObservation, 1, down), 2, down);
 
-test("one that is started again is expected back among those that run on", () => {
+test("a restarted node is expected to rejoin the nodes that stayed up", () => {
   const killed = withNode(wellObservation, 1, down);
   expect(afterReturn("restart", [1], killed)).toMatchObject({
     sides: [[2, 3, 1]],
@@ -31,7 +31,7 @@ test("one that is started again is expected back among those that run on", () =>
   expect(afterReturn("wipe", [3], wellObservation).sides).toEqual([[1, 2, 3]]);
 });
 
-test("no service is expected where too few have run on, and who is missing is named", () => {
+test("no service is expected if too few nodes stayed up, and the missing members are named", () => {
   const { sides, note } = afterReturn("restart", [1], lonely);
   expect(sides).toEqual([[1], [3]]);
   expect(note).toContain("a cold start needs every member: node2 is down");
@@ -47,17 +47,17 @@ test("no service is expected where too few have run on, and who is missing is na
   ).toBe("node3 has not noticed yet that it has no quorum");
 });
 
-test("once every member runs, service is expected again", () => {
+test("service is expected again once every member runs", () => {
   expect(afterReturn("restart", [1, 2], lonely)).toMatchObject({ sides: [[3, 1, 2]], note: null });
 });
 
-test("a member that only stood still has not lost what it knew", () => {
+test("a resumed member counts towards the quorum, unlike a restarted one", () => {
   const still = withNode(withNode(wellObservation, 1, paused), 2, paused);
   expect(afterReturn("resume", [1], still)).toMatchObject({ sides: [[3, 1]], note: null });
   expect(afterReturn("restart", [1], still).note).toContain("node2 is paused");
 });
 
-test("too few to be a quorum are expected to refuse, and a person is told so", () => {
+test("a minority is expected to refuse requests, with a note that says why", () => {
   const all = withNode(lonely, 3, down);
   const note = expect.stringContaining("it takes 2 of 3 members, running together: 1;");
   expect(afterReturn("restart", [1], all)).toMatchObject({ sides: [[1]], note });
@@ -68,12 +68,12 @@ test("too few to be a quorum are expected to refuse, and a person is told so", (
   expect(whateverBecomesOf([1, 2, 3], wellObservation).note).toBeNull();
 });
 
-test("who is cut off one way has no side: it may follow or not", () => {
+test("a node that is cut off in one direction is not expected to do anything", () => {
   expect(afterPartition([1], wellObservation, false).sides).toEqual([[1], [2, 3]]);
   expect(afterPartition([1], wellObservation, true).sides).toEqual([[2, 3]]);
 });
 
-test("where single links are cut, their ends may be served or not, and the others are", () => {
+test("nodes at the ends of cut links may or may not serve, and the others must", () => {
   expect(afterCuts([1], wellObservation)).toMatchObject({ sides: [[2, 3]], doubtful: [1] });
   const cut = withNode(wellObservation, 2, {
     marks: [{ text: "not heard by node3", hampers: true }],
@@ -103,7 +103,7 @@ test("a member that was counted out and has recovered completes the quorum", () 
   expect(missingIn(after, withoutThese([1], before))).toBeNull();
 });
 
-test("while the chain is away nobody is elected: who loses the leader is expected to refuse", () => {
+test("nodes that lose the leader while the chain is down are expected to refuse requests", () => {
   const chainless = { ...wellObservation, head: null };
   expect(withoutThese([1], chainless).sides).toEqual([[2], [3]]);
   expect(withoutThese([1], chainless).note).toContain("the chain is down");
@@ -115,7 +115,7 @@ test("while the chain is away nobody is elected: who loses the leader is expecte
   });
 });
 
-test("who is hampered, and does not serve or is started again, is expected to do nothing", () => {
+test("an impaired node is not expected to serve if it is unhealthy or restarts", () => {
   const marks = [cutOffMark];
   const cut = withNode(wellObservation, 2, { trouble: "no active leader is known", marks });
   expect(allThatRun(cut).sides).toEqual([[1, 3]]);

@@ -14,17 +14,17 @@ const anybody = (...sides: readonly (readonly number[])[]) => ({
   leader: null,
 });
 
-test("a cluster that serves under one leader lacks nothing", () => {
+test("a cluster that serves under one leader meets the expectation", () => {
   expect(missingIn(wellObservation, anybody([1, 2, 3]))).toBeNull();
 });
 
-test("nodes that serve under a mandate that the chain took back have not settled", () => {
+test("nodes that serve under a reverted mandate have not settled", () => {
   const mandate = wellObservation.nodes[0]?.status?.leader?.mandate ?? expect.fail();
   expect(outdatedIn(wellObservation, mandate)).toBeNull();
   expect(outdatedIn(wellObservation, mandate - 1)).toContain("node3 does not follow the chain's");
 });
 
-test("a quorum without its leader has settled only under another one", () => {
+test("a quorum that lost its leader has settled only once it has a new one", () => {
   const killed = withNode(wellObservation, 1, down);
   expect(missingIn(killed, anybody([2, 3]))).toBe(
     "node2 has no leader that is in reach; node3 has no leader that is in reach",
@@ -35,14 +35,14 @@ test("a quorum without its leader has settled only under another one", () => {
   expect(missingIn(settled, anybody([2, 3]))).toBeNull();
 });
 
-test("a node that should run and does not, or does not serve, is named", () => {
+test("a node that should serve but is down or unhealthy is named", () => {
   const killed = withNode(wellObservation, 3, down);
   expect(missingIn(killed, anybody([1, 2, 3]))).toBe("node3 does not serve: down");
   const starting = withNode(wellObservation, 2, { trouble: "the node is starting" });
   expect(missingIn(starting, anybody([1, 2, 3]))).toContain("node2 does not serve: the node is");
 });
 
-test("whoever has no quorum must stop serving, on its own side of a partition as well", () => {
+test("a node without a quorum must stop serving, also in a partition", () => {
   const cut = anybody([1], [2, 3]);
   const elected = withNode(withNode(wellObservation, 2, { status: leading(2, 2) }), 3, {
     status: following(2, 2),
@@ -52,7 +52,7 @@ test("whoever has no quorum must stop serving, on its own side of a partition as
   expect(missingIn(noticed, cut)).toBeNull();
 });
 
-test("one that is just starting has not refused yet", () => {
+test("a starting node does not count as refusing yet", () => {
   const starting = withNode(wellObservation, 1, {
     status: null,
     trouble: "does not answer (refused)",
@@ -70,14 +70,14 @@ test("an old leader that still thinks it leads does not hide the new one", () =>
   expect(missingIn(elected, anybody([1, 2, 3]))).toBe("node1 does not follow node2 yet");
 });
 
-test("a hand-over has come about once its successor leads", () => {
+test("a hand-over is complete once the successor leads", () => {
   expect(missingIn(wellObservation, { ...anybody([1, 2, 3]), leader: 2 })).toBe(
     "node2 does not lead yet",
   );
   expect(missingIn(wellObservation, { ...anybody([1, 2, 3]), leader: 1 })).toBeNull();
 });
 
-test("the others may follow one of whom nothing is expected, or another", () => {
+test("the other nodes may follow a doubtful node or elect another leader", () => {
   const doubtful = { ...anybody([2, 3]), doubtful: [1] };
   expect(missingIn(wellObservation, doubtful)).toBeNull();
   const troubled = withNode(wellObservation, 1, { trouble: "no active leader is known" });

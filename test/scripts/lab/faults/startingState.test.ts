@@ -23,11 +23,11 @@ test.each<readonly [string, Observation]>([
   ["a follower that lags", withNode(wellObservation, 2, lagging)],
   ["an election in progress", withNode(wellObservation, 1, { status: following(2, 2) })],
   ["a chain that does not respond", { ...wellObservation, head: null }],
-])("%s is looked at again", async (_, first) => {
+])("%s is observed again", async (_, first) => {
   expect(await observe(first, wellObservation)).toEqual({ found: wellObservation, looks: 2 });
 });
 
-test("a member that stays unhealthy is taken as it is in the end", async () => {
+test("a member that stays unhealthy is accepted after the last attempt", async () => {
   const troubled = withNode(wellObservation, 2, silent);
   expect(await observe(troubled)).toEqual({ found: troubled, looks: looksMax });
 });
@@ -37,7 +37,7 @@ test.each<readonly [string, Observation]>([
   ["a killed follower", withNode(wellObservation, 2, down)],
   ["a follower that is cut off", withNode(wellObservation, 2, { ...lagging, marks: [cutOffMark] })],
   ["a lone survivor", withNode(withNode(withNode(wellObservation, 1, down), 2, down), 3, lagging)],
-])("%s needs one look", async (_, observation) => {
+])("%s needs only one observation", async (_, observation) => {
   expect((await observe(observation)).looks).toBe(1);
 });
 

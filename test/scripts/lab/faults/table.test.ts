@@ -47,7 +47,7 @@ test("the status shows the token and wallet of each member, also of one that is 
   );
 });
 
-test("a node in trouble says why, in full below the table, and what is done to it", () => {
+test("an unhealthy node's row shows its reason and faults, and a long reason follows below the table", () => {
   const trouble = "x".repeat(300);
   const troubled = withNode(wellObservation, 2, {
     trouble,

@@ -2,22 +2,22 @@ import { expect, test } from "vitest";
 import { resolveTargets, targetOf } from "../../../../scripts/lab/faults/targets.ts";
 import { down, following, wellObservation, withNode } from "../../commands/fault/observations.ts";
 
-test("words are read as targets", () => {
+test("role names and node numbers are parsed as targets", () => {
   const words = ["leader", "follower", "all", "2", "node3", "99"];
   expect(words.map(targetOf)).toEqual(["leader", "follower", "all", 2, 3, 99]);
 });
 
-test.for(["0", "100", "node", "leaders", "", "-1"])("%j is no target", (word) => {
+test.for(["0", "100", "node", "leaders", "", "-1"])("%j is not a target", (word) => {
   expect(() => targetOf(word)).toThrow("Expected leader, follower, all, or the number of a node");
 });
 
-test("targets are whoever plays that part now, each once", () => {
+test("targets resolve to the nodes that have the role now, without duplicates", () => {
   expect(resolveTargets(["leader"], wellObservation)).toEqual([1]);
   expect(resolveTargets(["follower"], wellObservation)).toEqual([2]);
   expect(resolveTargets([3, "all"], wellObservation)).toEqual([3, 1, 2]);
 });
 
-test("of followers, one that serves is meant before one in trouble", () => {
+test("the target follower prefers a healthy follower", () => {
   const troubled = withNode(wellObservation, 2, {
     trouble: "the leader was heard last 2000 ms ago",
   });
@@ -26,7 +26,7 @@ test("of followers, one that serves is meant before one in trouble", () => {
   expect(resolveTargets(["follower"], both)).toEqual([2]);
 });
 
-test("that nobody is meant is said", () => {
+test("a target that matches no node is an error", () => {
   const headless = withNode(wellObservation, 1, down);
   expect(() => resolveTargets(["leader"], headless)).toThrow("the cluster has no leader");
   const lonely = withNode(withNode(wellObservation, 2, down), 3, down);
@@ -36,7 +36,7 @@ test("that nobody is meant is said", () => {
   );
 });
 
-test("of two that claim to lead, the one of the newer term is meant", () => {
+test("the target leader picks the newer term if two nodes claim to lead", () => {
   const status = { ...following(3, 2), role: "leader" } as const;
   expect(resolveTargets(["leader"], withNode(wellObservation, 3, { status }))).toEqual([3]);
 });

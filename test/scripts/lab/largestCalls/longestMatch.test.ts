@@ -14,6 +14,6 @@ test.each([
   expect(text.length).toBeLessThanOrEqual(1_024);
 });
 
-test("there is none where all matches are longer", () => {
+test("no match is returned if all matches exceed the length", () => {
   expect(longestMatch("^a{9}$", 8)).toBeNull();
 });

@@ -16,19 +16,19 @@ test("a line's drift is its slope", () => {
   expect([drift?.from, drift?.to]).toEqual([101.5, 128.5]);
 });
 
-test("outliers move it little, and noise around a level hardly", () => {
+test("outliers and noise barely affect the drift", () => {
   const spiky = line(200, (seconds) => (seconds % 10 === 0 ? 5_000 : 50) + (seconds % 3));
   expect(Math.abs(driftOf(spiky)?.growth ?? Number.NaN)).toBeLessThan(1);
   const sawtooth = line(400, (seconds) => seconds % 20);
   expect(Math.abs(driftOf(sawtooth)?.growth ?? Number.NaN)).toBeLessThan(20);
 });
 
-test("a leak shows through noise", () => {
+test("a leak is detected despite noise", () => {
   const leaks = line(300, (seconds) => 100 + 0.2 * seconds + 10 * Math.sin(seconds));
   expect(driftOf(leaks)?.growth).toBeGreaterThan(50);
 });
 
-test("a restart that empties memory hides no growth, and makes none", () => {
+test("a restart neither hides growth nor creates it", () => {
   const second = (value: (seconds: number) => number) =>
     line(100, value, 2).map((point) => ({ ...point, seconds: point.seconds + 100 }));
   const leaking = [...line(100, (each) => each), ...second((each) => each)];
@@ -37,12 +37,12 @@ test("a restart that empties memory hides no growth, and makes none", () => {
   expect(driftOf(lower)?.growth).toBe(0);
 });
 
-test("long runs are thinned, and tell the same", () => {
+test("long runs are downsampled without changing the drift", () => {
   const drift = driftOf(line(20_000, (seconds) => 2 * seconds));
   expect(drift?.perHour).toBe(7_200);
 });
 
-test("a few points say nothing", () => {
+test("too few points give no drift", () => {
   expect(driftOf(line(pointsMin - 1, () => 1))).toBeNull();
   expect(driftOf([])).toBeNull();
   const oneEach = Array.from({ length: 20 }, (_, boot) => ({ seconds: boot, value: boot, boot }));
@@ -57,7 +57,7 @@ test("each boot's own warm-up is left out", () => {
   ]);
 });
 
-test("the median of an even number lies between the two in the middle", () => {
+test("the median of an even count is the mean of the two middle values", () => {
   expect(median([4, 1, 3, 2])).toBe(2.5);
   expect(median([9, 1, 5])).toBe(5);
   expect(median([])).toBeNaN();

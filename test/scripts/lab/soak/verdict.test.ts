@@ -19,7 +19,7 @@ const samplesOf = (change: (seconds: number) => Partial<Sample>): Sample[] =>
 const outcome = { acknowledged: 100, retries: 3, open: 2 };
 const well = accountsOf({ ...outcome, open: 0 }, 5, 105);
 
-test("what stays level is steady, and the run is well", () => {
+test("a run passes if all series stay level", () => {
   const findings = findingsOf(
     samplesOf(() => ({})),
     10,
@@ -29,7 +29,7 @@ test("what stays level is steady, and the run is well", () => {
   expect(isWell(findings, well)).toBe(true);
 });
 
-test.each(seriesNames)("%s that grows beyond its bound is told, and one below is not", (name) => {
+test.each(seriesNames)("%s is reported if it grows beyond its bound, and not below it", (name) => {
   const { growthMax } = series[name];
   const growing = (growth: number) =>
     findingsOf(
@@ -42,7 +42,7 @@ test.each(seriesNames)("%s that grows beyond its bound is told, and one below is
   expect(isWell(growing(0.9 * growthMax), well)).toBe(true);
 });
 
-test("a node that was down, or a value that could not be had, is left out", () => {
+test("samples of a stopped node and missing values are ignored", () => {
   const findings = findingsOf(
     samplesOf((seconds) => (seconds < 36 ? { pid: null } : { heapMiB: null })),
     0,
@@ -51,7 +51,7 @@ test("a node that was down, or a value that could not be had, is left out", () =
   expect(isWell(findings, well)).toBe(true);
 });
 
-test("writes that were acknowledged must count, each once; open ones may", () => {
+test("acknowledged writes must count exactly once, and unacknowledged ones may count", () => {
   const verdictOf = (after: number) => accountsOf(outcome, 5, after).verdict;
   expect(verdictOf(104)).toBe("acknowledged writes are lost");
   expect([105, 106, 107].map(verdictOf)).toEqual(Array(3).fill("each counted once"));
@@ -65,7 +65,7 @@ test("the warm-up is a share of a short run, and half an hour of a long one", ()
   expect(warmUpOf(86_400)).toBe(1_800);
 });
 
-test("the report names what grows", () => {
+test("the report names the series that grow", () => {
   const findings = findingsOf(
     samplesOf((seconds) => ({ rssMiB: 10 * seconds })),
     0,

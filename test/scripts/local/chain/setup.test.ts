@@ -70,7 +70,7 @@ test("the operator holds every token, and each names one node's wallet", async (
   }
 });
 
-test("the contract is the operator's, and a vote can accept it", async () => {
+test("the operator owns the contract, and a vote can accept its ownership", async () => {
   const { contract } = await run(1, null);
   const [operator] = await anvil.rpc<readonly string[]>("eth_accounts");
   expect(await ask(contract, AbiFunction.encodeData(questions.owner))).toBe(operator);
@@ -88,7 +88,7 @@ test("a repeated set-up sends nothing", async () => {
   expect(await anvil.rpc<string>("eth_blockNumber")).toBe(block);
 });
 
-test("a job book is there that asks about this cluster, under the key that proofs are of", async () => {
+test("the set-up deploys a job book whose verifier is bound to this cluster", async () => {
   const { contract } = await run(3, null);
   const { jobBook, receiptVerifier } = computeJobAddresses(contract);
   const verifier = AbiFunction.fromAbi(jobBookAbi, "VERIFIER");
@@ -103,7 +103,7 @@ test("a job book is there that asks about this cluster, under the key that proof
   expect(AbiFunction.decodeResult(settlementKey, answer)).toBe(key);
 });
 
-test("a deployment book is there, and the operator's", async () => {
+test("the set-up deploys a deployment book that the operator owns", async () => {
   const { contract } = await run(3, null);
   const owner = AbiFunction.encodeData(questions.owner);
   const { address: book } = developmentBookCreation(contract);
@@ -119,7 +119,7 @@ test("a node that is new to a contract gets a token of its own", async () => {
   expect(await readerOf(contract).tokenCount()).toBe(4n);
 });
 
-test("a token that was taken back serves its node no more", async () => {
+test("a reclaimed token is no longer assigned to its node", async () => {
   const { contract, nodes } = await run(1, null);
   const outbox = await openOutbox(endpoint());
   await takeBack(outbox, contract, 1n);
@@ -127,7 +127,7 @@ test("a token that was taken back serves its node no more", async () => {
   expect((await readerOf(contract).node(nodes[0]?.wallet ?? "")).tokenId).toBe(0n);
 });
 
-test("a token that was taken back is lent again to the node with its name", async () => {
+test("a reclaimed token is lent again to the node with its name", async () => {
   const { contract } = await run(2, null);
   const outbox = await openOutbox(endpoint());
   await takeBack(outbox, contract, 2n);
@@ -149,7 +149,7 @@ test("a node gets a new token with its own name, and not an unused one with anot
   expect((await readerOf(contract).node(nodes[0]?.wallet ?? "")).tokenId).toBe(3n);
 });
 
-test("what the contract refuses is said in its own words", async () => {
+test("a revert is reported with the contract's own error", async () => {
   const { contract } = await run(1, null);
   const outbox = await openOutbox(endpoint());
   await expect(retire(outbox, contract, 1n)).rejects.toThrow(

@@ -16,7 +16,7 @@ test("a partition cuts both ways, and only between its sides", () => {
   expect(textsOn(faults, 3)).toEqual([]);
 });
 
-test("a partition of three sides cuts two of them off from each other, and none from the third", () => {
+test("a partition between two named groups leaves other nodes connected to both", () => {
   const faults = createLinkFaults();
   faults.partition({ numbers: [1], from: [2, 3], oneWay: false });
   expect([faults.between(1, 3), faults.between(2, 1)]).toEqual([cut, cut]);
@@ -24,7 +24,7 @@ test("a partition of three sides cuts two of them off from each other, and none 
   expect(textsOn(faults, 1)).toEqual(["cut off from node2, node3"]);
 });
 
-test("a one-way partition lets the others be heard", () => {
+test("a one-way partition still delivers the other nodes' messages", () => {
   const faults = createLinkFaults();
   faults.partition({ numbers: [1], oneWay: true });
   expect([faults.between(1, 3), faults.between(3, 1)]).toEqual([cut, openLink]);
@@ -49,7 +49,7 @@ test("single links are cut one after the other, each in its own direction", () =
   ]);
 });
 
-test("a link is as bad as the worse of its ends, whatever else is wrong with it", () => {
+test("a link combines the worse delay and the worse loss of its two ends", () => {
   const faults = createLinkFaults();
   faults.slow([1], slowed(200));
   faults.slow([2], { ...slowed(300), jitterMs: 40 });

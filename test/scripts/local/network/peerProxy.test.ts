@@ -55,7 +55,7 @@ function sideOf(socket: Socket): Side {
   return { socket, received: () => text, ended: () => over };
 }
 
-test("a node that comes later is put behind the proxy, and whoever dials it has a link", async () => {
+test("a node that is added later is proxied, and connections to it pass a link", async () => {
   const { proxy, dial } = await startWorld(() => 7);
   const front = createServer();
   const free = await listen(front, host);
@@ -79,7 +79,7 @@ test("bytes pass both ways over an open link", async () => {
   await vi.waitFor(() => expect(dialler.received()).toBe("back"), patience);
 });
 
-test("a cut holds one direction back, and its end lets everything through in order", async () => {
+test("a cut holds back one direction, and healing it delivers everything in order", async () => {
   const { proxy, dial } = await startWorld();
   const { dialler, listener } = await dial();
   proxy.link(0, 1).set(cut);
@@ -94,7 +94,7 @@ test("a cut holds one direction back, and its end lets everything through in ord
   await vi.waitFor(() => expect(listener()?.received()).toBe("one two"), patience);
 });
 
-test("that one end is gone is told only once the link is open", async () => {
+test("a closed connection reaches the other end only after the link is healed", async () => {
   const { proxy, dial } = await startWorld();
   const { dialler, listener } = await dial();
   dialler.socket.write("x");
@@ -121,7 +121,7 @@ test("a reset ends both sides at once", async () => {
   );
 });
 
-test("what is slow one way is overtaken by what is sent later the other way", async () => {
+test("a delay in one direction does not affect the other", async () => {
   const { proxy, dial } = await startWorld();
   const { dialler, listener } = await dial();
   await vi.waitFor(() => expect(listener()).toBeDefined(), patience);
@@ -140,7 +140,7 @@ test("what is slow one way is overtaken by what is sent later the other way", as
   }, patience);
 });
 
-test("much more than a link holds passes whole", async () => {
+test("data much larger than a link's buffer arrives intact", async () => {
   const { proxy, dial } = await startWorld();
   const { dialler, listener } = await dial();
   proxy.link(0, 1).set({ ...openLink, delayMs: 2, jitterMs: 4 });
@@ -150,14 +150,14 @@ test("much more than a link holds passes whole", async () => {
   expect(listener()?.received()).toBe(text);
 });
 
-test("who is no node gets no connection", async () => {
+test("a connection from a process that is not a node is closed", async () => {
   const { dial } = await startWorld(() => null);
   const { dialler, listener } = await dial();
   await vi.waitFor(() => expect(dialler.ended()).toBe(true), patience);
   expect(listener()).toBeUndefined();
 });
 
-test("deliveries are told before the bytes arrive", async () => {
+test("delivery listeners are called before the bytes arrive", async () => {
   const { proxy, dial } = await startWorld();
   const { dialler, listener } = await dial();
   const seen: string[] = [];
@@ -173,7 +173,7 @@ test("deliveries are told before the bytes arrive", async () => {
   expect(seen[0]).toMatch(/^3, (undefined)?$/);
 });
 
-test("a lost piece is held up by time-outs that double", () => {
+test("a lost chunk is delayed by timeouts that double", () => {
   const draws =
     (...values: number[]) =>
     () =>

@@ -15,14 +15,14 @@ function cgroupTree(controllers: Readonly<Record<string, string>>): string {
   return root;
 }
 
-test("with version 1 the nodes' cgroups are made below the process's own", () => {
+test("the nodes' cgroups are created below the process's own with cgroup v1", () => {
   expect(findParentCgroup("5:cpu:/\n4:memory:/jobs/7\n0::/\n", "/cgroup")).toEqual({
     version: 1,
     directory: "/cgroup/memory/jobs/7",
   });
 });
 
-test("with version 2 they are made below the nearest cgroup that passes on the memory controller", () => {
+test("the nodes' cgroups are created below the nearest one that delegates the memory controller with cgroup v2", () => {
   const root = cgroupTree({
     ".": "memory",
     user: "cpu memory",

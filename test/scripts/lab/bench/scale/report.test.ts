@@ -30,12 +30,15 @@ test.each([
   ["leases", "leases.idle", 2.9, true],
   ["leases", "leases.idle", 3, false],
   ["keys", "keys.peak", 1, null],
-] as const)("in %s, %s of %d beside etcd's 100 meets its goal: %s", (part, id, ours, isMet) => {
-  const row = compareFigures(part, 1, pair(id, ours, 100)).find((each) => each.id === id);
-  expect(row).toMatchObject({ ours, etcd: 100, ratio: ours / 100, isMet });
-});
+] as const)(
+  "part %s: row %s with %d against etcd's 100 meets its goal: %s",
+  (part, id, ours, isMet) => {
+    const row = compareFigures(part, 1, pair(id, ours, 100)).find((each) => each.id === id);
+    expect(row).toMatchObject({ ours, etcd: 100, ratio: ours / 100, isMet });
+  },
+);
 
-test("without etcd only the goals that need no ratio are judged", () => {
+test("goals that need a ratio are not judged without etcd", () => {
   const figures = [figure("leases.idle", "ours", 1), figure("watchers.put", "ours", 500)];
   expect(compareFigures("leases", 1, figures)).toMatchObject([{ ratio: null, isMet: true }]);
   expect(compareFigures("watchers", 1, figures)).toMatchObject([{ ours: 500, isMet: null }]);

@@ -89,7 +89,7 @@ test("verification passes only if every key has the value that was written last"
   await expect(listPages(store, dataset, pages)).rejects.toThrow(`${keyAt(509)} is missing`);
 });
 
-test("calls that a busy member turns away are repeated and reported", async () => {
+test("calls that a busy member rejects are retried and reported", async () => {
   const store = await startStore([
     [14, "etcdserver: leader changed"],
     [8, "etcdserver: too many requests"],

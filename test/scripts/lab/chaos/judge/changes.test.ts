@@ -12,7 +12,7 @@ const wrongIn = (...watches: readonly (readonly (readonly Event[])[])[]) => {
   return changes.wrong;
 };
 
-test("each revision once, in order, and the same to everybody, is right", () => {
+test("watches pass if all see each revision once, in order, with the same changes", () => {
   const [two, three] = [[put(2), put(2, "b")], [put(3)]];
   expect(wrongIn([two, three], [[...two, ...three]])).toEqual([]);
 });
@@ -22,11 +22,11 @@ test.each([
   ["a duplicate", [[put(2)], [put(2), put(3)]], "watch 0 was told 2 after 2"],
   ["a revision in two answers", [[put(2)], [put(2, "b")]], "watch 0 was told 2 after 2"],
   ["an older one", [[put(2), put(3), put(2)]], "watch 0 was told 2 after 3"],
-])("%s is found", (_what, answers, text) => {
+])("%s is detected", (_what, answers, text) => {
   expect(wrongIn(answers)).toContain(text);
 });
 
-test("two that are told different things of one revision are found", () => {
+test("two watches that see different changes for one revision are detected", () => {
   expect(wrongIn([[put(2)]], [[put(2, "a", "other")]])).toEqual([
     'watch 1 was told [{"key":"a","value":"other"}] of 2, another [{"key":"a","value":"1"}]',
   ]);

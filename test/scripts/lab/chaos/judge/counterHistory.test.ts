@@ -13,7 +13,7 @@ import { checkLinearizable } from "../../../../../scripts/lab/chaos/judge/linear
 
 const never = Number.POSITIVE_INFINITY;
 
-test("an increment without an answer counts from its call on, and never ends", () => {
+test("an increment without a response may take effect at any time after its call", () => {
   const unknown: Placed = {
     id: 1,
     kind: "increment",
@@ -71,7 +71,7 @@ function operationOf({ kind, before, after, invoked, returned }: Placed): Counte
     : { input: { kind: "increment", by: after - before }, output: after, invoked, returned: ended };
 }
 
-test("it agrees with the general search", () => {
+test("the counter check agrees with the general linearizability search", () => {
   fc.assert(
     fc.property(history, (placed) => {
       const { linearizable } = checkLinearizable(counterModel, placed.map(operationOf));
@@ -81,7 +81,7 @@ test("it agrees with the general search", () => {
   );
 });
 
-test("two increments that share a step are found, neighbours are not", () => {
+test("overlapping increments are detected, and adjacent ones are accepted", () => {
   const step = (id: number, before: number, after: number): Placed => ({
     id,
     kind: "increment",

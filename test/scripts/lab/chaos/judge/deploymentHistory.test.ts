@@ -9,7 +9,7 @@ import { good } from "./history.ts";
 const requests = [true, true, false, true].map((answered, atNs) => ({ atNs, answered }));
 const deployment = { wanted: 2, running: 2, left: [], unasked: [], requests };
 
-test("a third copy, a missing one and what is left behind are found", () => {
+test("an extra replica, a missing replica and leftover containers are violations", () => {
   expect(deploymentFaults(deployment)).toEqual({ violations: [], unknown: [] });
   const broken = { ...deployment, running: 3, left: ["shop/1-0 abc"] };
   expect(judge({ ...good, deployment: broken }).findings.map(({ text }) => text)).toEqual([
@@ -19,7 +19,7 @@ test("a third copy, a missing one and what is left behind are found", () => {
   expect(deploymentFaults({ ...deployment, running: 1 }).violations).toHaveLength(1);
 });
 
-test("what no member was there to deploy, or to remove, tells nothing of the members", () => {
+test("a deployment or removal that no member accepted is reported as unknown", () => {
   const unasked = ["deployment", "removal"] as const;
   expect(deploymentFaults({ ...deployment, running: 0, left: ["shop/1-0"], unasked })).toEqual({
     violations: [],
@@ -27,6 +27,6 @@ test("what no member was there to deploy, or to remove, tells nothing of the mem
   });
 });
 
-test("its availability is the share of requests that some replica answered", () => {
+test("a deployment's availability is the share of requests that some replica answered", () => {
   expect(availabilityOf(deployment)).toBe("a deployment answered 3 of 4 requests (75.00 %)");
 });

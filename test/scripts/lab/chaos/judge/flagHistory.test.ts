@@ -5,11 +5,11 @@ const change = (version: number, invoked: number, returned: number, flag = "a") 
   return { flag, version, invoked, returned };
 };
 
-test("changes at a time may take effect in any order", () => {
+test("concurrent changes may take effect in any order", () => {
   expect(flagFaults([change(2, 0, 9), change(1, 1, 8), change(1, 0, 1, "b")])).toEqual([]);
 });
 
-test("no version is given twice, and none goes back", () => {
+test("a duplicate or decreasing version is a violation", () => {
   expect(flagFaults([change(1, 0, 1), change(1, 2, 3)])).toEqual(["a got version 1 twice"]);
   const back = ["a had version 2 before 1 was asked for"];
   expect(flagFaults([change(2, 0, 1), change(1, 2, 3)])).toEqual(back);

@@ -58,20 +58,20 @@ const withRow = (id: string, its: Happening) =>
 
 const nothing = { violations: [], unknown: [] };
 
-test("a market that kept its word is found to have", () => {
+test("a correct job history passes all checks", () => {
   expect(lostJobs(good)).toEqual(nothing);
   expect(bookFaults(good)).toEqual(nothing);
   expect(fenceFaults(good)).toEqual([]);
 });
 
-test("a job that was taken is there, and stays as it ended", () => {
+test("a lost job or a changed final status is a violation", () => {
   const lost = { ...good, created: [{ id: "j3", creator }] };
   expect(lostJobs(lost).violations).toEqual(["j3 was taken from 0xc1, and is not there"]);
   const other = { ...good, endings: [{ id: "j1", status: "failed" }] };
   expect(lostJobs(other).violations).toEqual(["j1 was failed, and is confirmed"]);
 });
 
-test("a job ends once, and its history leaves nothing out", () => {
+test("a job that ends twice or has gaps in its history is a violation", () => {
   const twice = withRow("j1/000001", row(null, "running", "claimed"));
   const ended = withRow("j1/000001", row(null, "confirmed", "confirmed"));
   expect(lostJobs(twice).violations).toEqual([]);
@@ -81,7 +81,7 @@ test("a job ends once, and its history leaves nothing out", () => {
   ]);
 });
 
-test("no job outlives its deadline, and no claim its lease", () => {
+test("a job past its deadline or a claim past its lease is a violation", () => {
   expect(lostJobs(withBooks({ chainNow: 20 })).violations).toEqual([
     "j2 is open still: its time was over at 20",
   ]);
@@ -90,14 +90,14 @@ test("no job outlives its deadline, and no claim its lease", () => {
   expect(lostJobs(withBooks({ jobs })).violations).toHaveLength(1);
 });
 
-test("where no node says what it holds, nobody knows", () => {
+test("the job checks are unknown if no node returns its records", () => {
   const silent = { ...good, books: { unseen: "node1: client.timeout" } };
   const unknown = ["no node said what it holds of jobs (node1: client.timeout)"];
   expect(lostJobs(silent)).toEqual({ violations: [], unknown });
   expect(bookFaults(silent)).toEqual({ violations: [], unknown });
 });
 
-test("fences only grow, and a result counts under the last one alone", () => {
+test("fences must increase, and only a result under the latest fence counts", () => {
   expect(fenceFaults({ ...good, claims: [claim(7, 0), claim(6, 5)], submissions: [] })).toEqual([
     "j1 had version 7 before 6 was asked for",
   ]);
@@ -107,7 +107,7 @@ test("fences only grow, and a result counts under the last one alone", () => {
   expect(fenceFaults(twice)).toEqual(["j1 was submitted under 7 and 7"]);
 });
 
-test("reputation, jobs done and totals are what the histories come to", () => {
+test("reputation, completed jobs and totals must match the histories", () => {
   const its = { address: worker, reputation: 540, jobsCompleted: 2 } as Worker;
   expect(bookFaults(withBooks({ workers: new Map([[worker, its]]) })).violations).toEqual([
     "0xa1 has the reputation 540, by its history 520",

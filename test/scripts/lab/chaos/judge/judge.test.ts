@@ -6,7 +6,7 @@ import { entry, good, increment, read, strike, withEntry, withOperation } from "
 const findingsOf = (evidence: Evidence) =>
   judge(evidence).findings.map(({ check, text }) => `${check}: ${text}`);
 
-test("a run that shows one copy passes every check", () => {
+test("a linearizable run passes every check", () => {
   const { checks, findings, unknown } = judge(good);
   expect([...findings, ...unknown]).toEqual([]);
   expect(checks).toHaveLength(19);
@@ -19,35 +19,35 @@ test("an acknowledged write that is in no log is lost", () => {
   );
 });
 
-test("an acknowledged write that the log has elsewhere was lost and made again", () => {
+test("an acknowledged write at another log index counts as lost", () => {
   expect(findingsOf(withOperation(3, { index: 5 }))).toEqual([
     "no acknowledged write lost: write 3 (by 3) was acknowledged at 5 with 5, but the log has it at 4 with 5",
   ]);
 });
 
-test("a read that misses what was acknowledged before it is stale", () => {
+test("a read that misses an earlier acknowledged write is stale", () => {
   expect(findingsOf(withOperation(1_001, { value: 0, index: 2 }))).toEqual([
     "linearizable: it went back: operation 2 (increment to 2) ended before operation 1001 (read to 0) began",
   ]);
 });
 
-test("a read of what never was is caught, a local one as well", () => {
+test("a read of a value that never existed is a violation, even if it is local", () => {
   expect(findingsOf(withOperation(1_003, { value: 4 }))).toEqual([
     "reads show a state there was: local-read 1003 at node 3 showed 4 as of 5: it was 5",
   ]);
 });
 
-test("a local read may be old", () => {
+test("a local read may be stale", () => {
   expect(findingsOf(withOperation(1_003, { value: 2, index: 3 }))).toEqual([]);
 });
 
-test("an increment that was applied twice is caught by what it led to", () => {
+test("an increment that was applied twice is a violation", () => {
   expect(findingsOf(withEntry(5, { count: 8 }))).toContain(
     "each write at most once: entry 5 adds 3 again: it was added at 4",
   );
 });
 
-test("two increments that took the same step lost an update", () => {
+test("two increments from the same value are a lost update", () => {
   const twice = increment(4, [30, 35], { value: 6, index: 7 });
   const evidence = { ...good, operations: [...good.operations, twice] };
   expect(findingsOf(evidence)).toContain(
@@ -55,20 +55,20 @@ test("two increments that took the same step lost an update", () => {
   );
 });
 
-test("a write that was refused for good must not happen", () => {
+test("a write that was definitely rejected must not be applied", () => {
   expect(findingsOf(withOperation(30, { outcome: "failed", error: "leader.unknown" }))).toEqual([
     "each write at most once: write 30 was refused for good (leader.unknown), but stands at 6",
   ]);
 });
 
-test("an entry that nobody asked for is caught", () => {
+test("an entry that no client requested is a violation", () => {
   const operations = good.operations.filter(({ id }) => id !== 30);
   expect(findingsOf({ ...good, operations })).toContain(
     "each write at most once: entry 6 adds 30, which nobody asked for",
   );
 });
 
-test("a repeat is answered as the first time, without taking effect again", () => {
+test("a repeated request gets the first response and is not applied again", () => {
   const again = increment(2, [94, 98], { id: 77, kind: "repeat", value: 2, index: 3 });
   expect(findingsOf({ ...good, operations: [...good.operations, again] })).toEqual([]);
   const anew = { ...again, value: 37, index: 7 };
@@ -84,13 +84,13 @@ test("nodes whose logs differ are named", () => {
   ]);
 });
 
-test("a term that falls along the log is caught", () => {
+test("a term that decreases along the log is a violation", () => {
   expect(findingsOf(withEntry(3, { term: 2 }))).toEqual([
     "logs equal: the term falls from 2 to 1 at 4",
   ]);
 });
 
-test("a node that ends with another state, another checkpoint or behind is named", () => {
+test("a node that ends with a different state or checkpoint, or lags behind, is named", () => {
   const [first, second, third] = good.finals;
   if (first === undefined || second === undefined || third === undefined) throw new Error("three");
   const finalsAre = (...finals: typeof good.finals) => findingsOf({ ...good, finals });
@@ -106,7 +106,7 @@ test("a node that ends with another state, another checkpoint or behind is named
   ]);
 });
 
-test("two leaders in one term are caught, two boots of one node as well", () => {
+test("two leaders in one term are a violation, even if they are two boots of one node", () => {
   const elections = [...good.elections, { node: "node3", boot: "19", term: 2 }];
   expect(findingsOf({ ...good, elections })).toEqual([
     "one leader a term: term 2: node2 (18) and node3 (19)",
@@ -123,14 +123,14 @@ test("a term that the chain skips or repeats is caught", () => {
   ]);
 });
 
-test("a node that stopped for a broken invariant is a violation, one that was replaced is none", () => {
+test("a node that exits for a broken invariant is a violation, and a replaced one is not", () => {
   const endings = [...good.endings, { node: "node1", exitCode: 70, why: "two logs differ" }];
   expect(findingsOf({ ...good, endings })).toEqual([
     "no node gave up: node1 ended with exit code 70: two logs differ",
   ]);
 });
 
-test("writes that stop during a fault that clients may not notice are a violation", () => {
+test("a write outage during a fault that must be invisible to clients is a violation", () => {
   const during = strike({ startedNs: 0, healNs: 20e9, healedNs: 20e9, affected: [1] });
   const quiet = { ...good, strikes: [{ ...during, name: "chain-stop", writesGoOn: true }] };
   expect(findingsOf(quiet)).toEqual([
@@ -139,7 +139,7 @@ test("writes that stop during a fault that clients may not notice are a violatio
   expect(findingsOf({ ...good, strikes: [during] })).toEqual([]);
 });
 
-test("writes that stop during such a fault, and stay away after it, are a violation too", () => {
+test("a write outage that starts during an invisible fault and outlasts it is a violation", () => {
   const during = strike({ startedNs: 45e6, healNs: 2e9, healedNs: 2e9, writesGoOn: true });
   const late = increment(40, [100, 9_000], { value: 75, index: 7 });
   const operations = [...good.operations, late];
@@ -149,13 +149,13 @@ test("writes that stop during such a fault, and stay away after it, are a violat
   );
 });
 
-test("a cluster that does not come back is a violation", () => {
+test("a cluster that does not recover is a violation", () => {
   expect(findingsOf({ ...good, stuck: "after kill: node1: recovering" })).toEqual([
     "well again after each fault: after kill: node1: recovering",
   ]);
 });
 
-test("of many findings a few are told, and the rest is counted", () => {
+test("only the first findings of a check are listed, and the rest are counted", () => {
   const reads = Array.from({ length: 9 }, (_, at) =>
     read(2_000 + at, [95, 99], { kind: "local-read", value: 1, index: 3 }),
   );

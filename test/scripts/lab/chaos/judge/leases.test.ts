@@ -11,11 +11,11 @@ const broken = (ends: readonly (readonly [at: number, changes: readonly Change[]
   return brokenLeases([lease], { observed }, 200);
 };
 
-test("a lease that ends in its time, at once, is right", () => {
+test("a lease whose keys are all deleted at once and on time passes", () => {
   expect(broken([[100, gone("a", "b", "c")]])).toEqual([]);
 });
 
-test("one that ends early, in parts, or never is found", () => {
+test("a lease that expires early, in parts, or never is a violation", () => {
   expect(broken([[90, gone("a", "b")]])).toEqual(["lease 1 ended 10 too early, at revision 2"]);
   expect(
     broken([

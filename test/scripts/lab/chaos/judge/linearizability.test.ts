@@ -19,7 +19,7 @@ test("an empty history is linearizable", () => {
   expect(judge()).toBe(true);
 });
 
-test("one call after another is linearizable when each sees the last", () => {
+test("sequential calls are linearizable if each sees the previous one", () => {
   expect(judge(increment(2, [1, 2], 2), read([3, 4], 2), increment(1, [5, 6], 3))).toBe(true);
 });
 
@@ -27,30 +27,30 @@ test("a read that misses a finished increment is stale", () => {
   expect(judge(increment(2, [1, 2], 2), read([3, 4], 0))).toBe(false);
 });
 
-test("a read beside an increment may see it or not", () => {
+test("a read concurrent with an increment may or may not see it", () => {
   expect(judge(increment(2, [1, 4], 2), read([2, 3], 0))).toBe(true);
   expect(judge(increment(2, [1, 4], 2), read([2, 3], 2))).toBe(true);
 });
 
-test("a later read may not go back behind an earlier one", () => {
+test("a later read must not return an older value than an earlier read", () => {
   const slow = increment(2, [1, 10], 2);
   expect(judge(slow, read([2, 3], 2), read([4, 5], 0))).toBe(false);
   expect(judge(slow, read([2, 3], 0), read([4, 5], 2))).toBe(true);
 });
 
-test("two increments that both answer the same value lost an update", () => {
+test("two increments that return the same value are not linearizable", () => {
   expect(judge(increment(1, [1, 5], 1), increment(1, [2, 6], 1))).toBe(false);
 });
 
-test("an increment applied twice shows in the values after it", () => {
+test("an increment that is applied twice is not linearizable", () => {
   expect(judge(increment(1, [1, 2], 1), increment(1, [3, 4], 3))).toBe(false);
 });
 
-test("an acknowledged increment that vanished shows", () => {
+test("a lost acknowledged increment is not linearizable", () => {
   expect(judge(increment(1, [1, 2], 1), increment(5, [3, 4], 5))).toBe(false);
 });
 
-test("a call without an answer may have happened, or not, or happen late", () => {
+test("a call without a response may take effect at once, later, or never", () => {
   const unknown = increment(3, [1, never], null);
   expect(judge(unknown, read([2, 3], 0))).toBe(true);
   expect(judge(unknown, read([2, 3], 3))).toBe(true);
@@ -58,15 +58,15 @@ test("a call without an answer may have happened, or not, or happen late", () =>
   expect(judge(unknown, read([2, 3], 3), read([4, 5], 0))).toBe(false);
 });
 
-test("a call without an answer happens at most once", () => {
+test("a call without a response takes effect at most once", () => {
   expect(judge(increment(3, [1, never], null), read([2, 3], 6))).toBe(false);
 });
 
-test("nothing happens before it was asked for", () => {
+test("an operation cannot take effect before it is invoked", () => {
   expect(judge(read([1, 2], 3), increment(3, [3, 4], 3))).toBe(false);
 });
 
-test("the verdict tells how much of a bad history fits", () => {
+test("the verdict reports how many operations of a bad history could be ordered", () => {
   const verdict = checkLinearizable(counterModel, [increment(1, [1, 2], 1), read([3, 4], 0)]);
   expect(verdict).toEqual({ linearizable: false, placed: 1, stuckAt: 1 });
 });
@@ -96,7 +96,7 @@ const trueHistory = fc
       });
   });
 
-test("whatever one copy shows is linearizable", () => {
+test("every history of a single copy is linearizable", () => {
   fc.assert(fc.property(trueHistory, (history) => judge(...history)));
 });
 

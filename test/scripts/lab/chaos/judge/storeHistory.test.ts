@@ -66,11 +66,11 @@ const telling = (revision: number, changes: readonly Change[]) => ({
   observed: new Map([...good.observed, [revision, { at: 0, changes }]]),
 });
 
-test("what one copy could have shown is right", () => {
+test("a linearizable history of transactions has no violations", () => {
   expect(faultsIn(good)).toEqual([]);
 });
 
-test("an answer that is older than what was known before it was asked for is found", () => {
+test("a response older than an earlier acknowledged write is a violation", () => {
   const stale = { revision: 1, succeeded: true, held: [] };
   const wrong = faultsIn({
     ...answering(reading, stale),
@@ -79,7 +79,7 @@ test("an answer that is older than what was known before it was asked for is fou
   expect(wrong).toEqual(["first (to 2) ended before reading (from 1) began"]);
 });
 
-test("a guard that was not kept to is found, in answers and in what was written", () => {
+test("an ignored guard is detected in responses and in writes", () => {
   expect(faultsIn(answering(reading, { succeeded: true }))).toEqual([
     "reading was told yes against its guard, at 4",
   ]);
@@ -89,13 +89,13 @@ test("a guard that was not kept to is found, in answers and in what was written"
   ]);
 });
 
-test("half a transaction is found", () => {
+test("a partly applied transaction is a violation", () => {
   expect(faultsIn(telling(3, [put("k/a", "second")]))).toContainEqual(
     expect.stringMatching(/^second left /),
   );
 });
 
-test("what was written twice, after a refusal, or by nobody is found", () => {
+test("a write that is duplicated, was rejected or was never requested is a violation", () => {
   expect(faultsIn(telling(5, [put("k/a", "second")]))).toEqual(["second wrote 3, and 5 again"]);
   expect(faultsIn(telling(5, [put("k/a", "never")]))).toEqual([
     "never was refused for good, but wrote revision 5",
@@ -106,7 +106,7 @@ test("what was written twice, after a refusal, or by nobody is found", () => {
   ]);
 });
 
-test("an acknowledged write that no watch tells is found", () => {
+test("an acknowledged write that no watch reports is a violation", () => {
   expect(faultsIn(telling(2, [put("counter", "1")]))).toContain(
     "first was told yes at 2: the watches say otherwise",
   );

@@ -14,7 +14,7 @@ function unknownIn(given: Partial<Evidence>): readonly string[] {
   return unknown.map(({ check, text }) => `${check}: ${text}`);
 }
 
-test("a node that could not be asked is named, with the reason", () => {
+test("an unreachable node is reported as unknown, with the reason", () => {
   const [first, ...others] = good.finals;
   if (first === undefined) throw new Error("there are three");
   expect(unknownIn({ finals: [{ node: "node1", ...timeout }, ...others] })).toEqual([
@@ -25,7 +25,7 @@ test("a node that could not be asked is named, with the reason", () => {
   ]);
 });
 
-test("a node that lags behind in a cluster without a leader may hold the same", () => {
+test("a lagging node's state is unknown if the cluster has no leader", () => {
   const finals = good.finals.map((final, at) => (at === 2 ? { ...final, appliedIndex: 5 } : final));
   const { findings, unknown } = judge({ ...good, finals, stuck: "after kill: no leader" });
   expect(findings.map(({ check }) => check)).toEqual(["well again after each fault"]);
@@ -46,7 +46,7 @@ test("an acknowledged write may be in the part of a log that was not read", () =
   expect(judge({ ...good, operations }).findings).toHaveLength(1);
 });
 
-test("what follows an entry that no node showed was not checked", () => {
+test("entries after a gap in the log are reported as unchecked", () => {
   const entries = good.entries.filter(({ index }) => index !== 6);
   const gap = entries.filter(({ index }) => index !== 5);
   const told = unknownIn({
@@ -60,7 +60,7 @@ test("what follows an entry that no node showed was not checked", () => {
   ]);
 });
 
-test("what watches were not told may have happened all the same", () => {
+test("revisions that the watches did not receive are unknown, not violations", () => {
   const guard = { key: "k", modRevision: 0 };
   const answered = {
     input: { id: "late", guard, puts: [], deletes: [] },
@@ -79,7 +79,7 @@ test("what watches were not told may have happened all the same", () => {
   ]);
 });
 
-test("a machine that leaves no time for the nodes tells nothing of how long they take", () => {
+test("delays on an overloaded machine are unknown, not violations", () => {
   const fault = strike({ startedNs: 10e9, healNs: 20e9, healedNs: 20e9, writesGoOn: true });
   const run = { strikes: [fault], stuck: "after kill: node1 does not answer" };
   const spans = (share: number) =>
@@ -96,20 +96,20 @@ test("a machine that leaves no time for the nodes tells nothing of how long they
   ]);
 });
 
-test("a fault that could not be healed tells nothing of what the cluster does after it", () => {
+test("recovery is unknown after a fault that could not be healed", () => {
   const strikes = [strike({ name: "chain-stop", unhealed: "anvil did not start" })];
   expect(unknownIn({ strikes, stuck: "after chain-stop: anvil did not start" })).toContain(
     "well again after each fault: chain-stop could not be healed: anvil did not start",
   );
 });
 
-test("a chain that does not answer tells nothing of its mandates", () => {
+test("the mandate check is unknown if the chain is unreachable", () => {
   expect(unknownIn({ mandates: timeout })).toEqual([
     "mandates in order on-chain: the chain could not be asked (client.timeout)",
   ]);
 });
 
-test("people and programs are told that something is not known, and no more", () => {
+test("an unknown result is reported as neither passed nor failed", () => {
   const judgement = judge({ ...good, mandates: timeout });
   expect(verdictOf(judgement)).toBe("unknown");
   const lines = describeJudgement(judgement);

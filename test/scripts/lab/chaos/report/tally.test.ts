@@ -24,7 +24,7 @@ const killed = strike({
   affected: [0],
 });
 
-test("each second has what ended in it", () => {
+test("operations are counted in the second in which they ended", () => {
   expect(perSecond(operations, 3 * second * 1e6)).toEqual([
     { writes: 1, reads: 1, failed: 0, unknown: 0 },
     { writes: 0, reads: 0, failed: 0, unknown: 1 },
@@ -38,23 +38,23 @@ test("each second has what ended in it", () => {
   });
 });
 
-test("a recovery is from the fault to the next write that was sent after it, elsewhere", () => {
+test("recovery time runs from the fault to the first later write at an unaffected node", () => {
   expect(recoveriesOf(operations, [killed])).toEqual([
     { name: "kill", fromStartMs: 1_500, fromHealMs: 150, silentMs: 1_500, wellMs: 300 },
   ]);
 });
 
-test("a write that was sent before the fault shows no recovery", () => {
+test("a write that was sent before the fault does not count as recovery", () => {
   const early = increment(9, [900, 1_050], { value: 1, index: 3, node: 1 });
   const [recovery] = recoveriesOf([early], [killed]);
   expect(recovery).toMatchObject({ fromStartMs: null, fromHealMs: null });
 });
 
-test("a fault that did not strike has no recovery", () => {
+test("a skipped fault has no recovery time", () => {
   expect(recoveriesOf(operations, [{ ...killed, skipped: "it needs root" }])).toEqual([]);
 });
 
-test("spreads and gaps", () => {
+test("spreads give the minimum, median and maximum, and the longest gap is found", () => {
   expect(spreadOf([3, null, 1, 2])).toEqual({ min: 1, median: 2, max: 3 });
   expect(spreadOf([1, 4])).toEqual({ min: 1, median: 2.5, max: 4 });
   expect(spreadOf([null])).toBeNull();
