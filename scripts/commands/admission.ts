@@ -4,21 +4,21 @@ import { join } from "node:path";
 import { type Command, Option } from "commander";
 import { makeFolder } from "../../node/src/folder.ts";
 import { EnclaveError } from "../../node/src/tee/keyProof.ts";
-import { address, dataDirOption, folder, httpUrl } from "../lib/arguments.ts";
+import { folder, httpUrl } from "../lib/arguments.ts";
 import { exitCodes, newCommand, type Result } from "../lib/command.ts";
 import { admit } from "../target/admit.ts";
+import { findMember } from "../target/find.ts";
 import { guestSocket, layoutOf } from "../target/layout.ts";
+import { type ClusterOptions, withClusterOptions, withUrlArgument } from "../target/options.ts";
 import { readRecord } from "../target/record.ts";
 
-type Parsed = {
+type Parsed = ClusterOptions & {
   readonly dir: string;
   readonly agent?: string;
-  readonly contract?: string;
-  readonly dataDir: string;
 };
 
 export function command(): Command {
-  return newCommand({
+  const admission = newCommand({
     name: "admission",
     description:
       "Inside a CVM: proves by a quote what runs here, and writes a key and a certificate for an hour, by which " +
@@ -32,22 +32,22 @@ export function command(): Command {
       ],
     ],
     ends: ["admitted", "refused: no such user, or not a machine that the cluster accepts"],
-  })
-    .argument("<url>", "the URL of a node that speaks TLS", httpUrl)
+  });
+  return withClusterOptions(admission, { rpc: null })
+    .argument("[url]", "the same as --url: the URL of a node that speaks TLS", httpUrl)
     .option("--dir <folder>", "where the two files go", folder, ".")
-    .option("--contract <address>", "refuses any other cluster", address)
     .addOption(
       new Option("--agent <endpoint>", "the guest agent, if not dstack's own").env(
         "DSTACK_SIMULATOR_ENDPOINT",
       ),
-    )
-    .addOption(dataDirOption("of the local cluster, whose guest agents can be named"));
+    );
 }
 
 export async function main(args: readonly string[]): Promise<Result> {
   const admission = command().parse(args, { from: "user" });
-  const { dir, agent, contract, dataDir } = admission.opts<Parsed>();
-  const node = new URL(admission.processedArgs[0] as string);
+  const options = withUrlArgument(admission.opts<Parsed>(), admission.args[0]);
+  const { dir, agent, contract, dataDir } = options;
+  const node = new URL(await findMember(options));
   const { user, certificate, key } = await admit(node, { agent, contract }).catch((error) => {
     const isAway = error instanceof EnclaveError && error.fault.code === "enclave.unreachable";
     if (!isAway || agent !== undefined) throw error;

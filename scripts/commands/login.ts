@@ -1,18 +1,19 @@
 /** `login`: signs in to a cluster's store with a wallet, and prints the token. */
-import { type Command, Option } from "commander";
+import type { Command } from "commander";
 import { z } from "zod";
-import { address, dataDirOption, httpUrl, withSigner } from "../lib/arguments.ts";
+import { httpUrl, withSigner } from "../lib/arguments.ts";
 import { exitCodes, newCommand, type Result, UsageError } from "../lib/command.ts";
 import { openTextSigner, type SignerOptions } from "../operations/deploy/signer.ts";
-import { findChain } from "../target/find.ts";
+import { findChain, findMember } from "../target/find.ts";
+import {
+  type ClusterOptions,
+  rpcOption,
+  withClusterOptions,
+  withUrlArgument,
+} from "../target/options.ts";
 import { postPinned } from "../target/request.ts";
 
-type Parsed = Omit<SignerOptions, "calldata"> & {
-  readonly rpc?: string;
-  readonly pin?: string;
-  readonly contract?: string;
-  readonly dataDir: string;
-};
+type Parsed = Omit<SignerOptions, "calldata"> & ClusterOptions & { readonly pin?: string };
 
 const signMsMax = 10_000;
 const offered = z.object({ message: z.string() });
@@ -27,26 +28,25 @@ export function command(): Command {
     notes: "Send the token in the Authorization header of each request.",
     examples: [
       ["login https://node.example --account operator", "with a keystore of Foundry's"],
-      ["login http://127.0.0.1:8081 --unlocked 0x…", "as the owner that `start` names"],
+      ["login --unlocked 0x…", "to the local cluster, as the owner that `start` names"],
     ],
     ends: ["signed in", "refused, or not the node that was meant"],
-  }).argument("<url>", "a node's URL, as the contract lists it", httpUrl);
-  return withSigner(unsigned, "or has the development chain of --rpc sign")
-    .addOption(
-      new Option("--rpc <url>", "that chain (default: the local cluster's)").env("ETH_RPC_URL"),
-    )
-    .addOption(dataDirOption("the local cluster's data directory"))
-    .option("--contract <address>", "refuses any other cluster", address)
-    .option("--pin <sha256//…>", "the node's TLS key, as `verify` prints it");
+  }).argument("[url]", "the same as --url: a node's URL, as the contract lists it", httpUrl);
+  withClusterOptions(unsigned, { rpc: rpcOption().env("ETH_RPC_URL") });
+  return withSigner(unsigned, "or has the development chain of --rpc sign").option(
+    "--pin <sha256//…>",
+    "the node's TLS key, as `verify` prints it",
+  );
 }
 
 export async function main(args: readonly string[]): Promise<Result> {
   const login = command().parse(args, { from: "user" });
-  const { dataDir, pin = null, contract = "", ...wallet } = login.opts<Parsed>();
-  const chainSigns = wallet.unlocked !== undefined;
-  const rpc = chainSigns ? await findChain({ ...wallet, dataDir }, signMsMax) : null;
-  const url = new URL("/login", login.processedArgs[0] as string);
-  const signer = await openTextSigner({ ...wallet, calldata: false }, rpc);
+  const options = withUrlArgument(login.opts<Parsed>(), login.args[0]);
+  const { pin = null, contract = "" } = options;
+  const url = new URL("/login", await findMember(options));
+  const chainSigns = options.unlocked !== undefined;
+  const rpc = chainSigns ? await findChain(options, signMsMax) : null;
+  const signer = await openTextSigner({ ...options, calldata: false }, rpc);
   if (signer === null) throw new UsageError("expected --account, or another way to sign");
   const { message } = offered.parse(await postPinned(url, { address: signer.address }, { pin }));
   expectOwn(message, url, contract);

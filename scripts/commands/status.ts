@@ -3,17 +3,17 @@
 import type { Command } from "commander";
 import { openCluster } from "../lab/faults/open.ts";
 import { chainText, longTroubles, statusTable } from "../lab/faults/table.ts";
-import { composeOption, dataDirOption } from "../lib/arguments.ts";
 import { columns } from "../lib/columns.ts";
 import { exitCodes, newCommand, type Result } from "../lib/command.ts";
 import { complain } from "../lib/terminal.ts";
 import { fetchIdentities } from "../local/members/identities.ts";
 import { nodeName } from "../target/addresses.ts";
+import { withLocalOptions } from "../target/options.ts";
 
 type Parsed = { readonly dataDir: string; readonly compose?: string };
 
 export function command(): Command {
-  return newCommand({
+  const status = newCommand({
     name: "status",
     description: "Shows the cluster that `start` or `docker compose up` runs from here.",
     examples: [
@@ -21,9 +21,8 @@ export function command(): Command {
       ["status --json | jq .nodes[].status.role", "for programs"],
     ],
     ends: ["every node serves", "one does not, or nothing runs"],
-  })
-    .addOption(dataDirOption("the data directory of a cluster of `start`"))
-    .addOption(composeOption());
+  });
+  return withLocalOptions(status);
 }
 
 export async function main(args: readonly string[]): Promise<Result> {

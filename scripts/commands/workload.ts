@@ -1,5 +1,5 @@
 /** `workload`: has a cluster's store accept a workload as a user, or no longer. The contract's owner decides. */
-import { type Command, InvalidArgumentError, Option } from "commander";
+import { type Command, InvalidArgumentError } from "commander";
 import * as AbiFunction from "ox/AbiFunction";
 import { membershipAbi } from "../../node/src/chain/abi/membership.abi.ts";
 import { workloadsAbi } from "../../node/src/chain/abi/workloads.abi.ts";
@@ -8,27 +8,30 @@ import { readWorkloads, workloadsContract } from "../../node/src/chain/contract/
 import type { Endpoint } from "../../node/src/chain/endpoints/rpc.ts";
 import { factory } from "../contracts/factory.ts";
 import { workloadsBytecode } from "../contracts/workloads.bytecode.ts";
-import { address, dataDirOption, withSigner } from "../lib/arguments.ts";
+import { withSigner } from "../lib/arguments.ts";
 import { newCommand, type Result, UsageError } from "../lib/command.ts";
 import { reasonOf } from "../lib/failure.ts";
-import { patientEndpoint } from "../lib/patientEndpoint.ts";
 import { viemAt } from "../lib/viem.ts";
 import { confirmAndSend } from "../operations/deploy/confirmAndSend.ts";
 import type { Address } from "../operations/deploy/deployment.ts";
 import type { Step } from "../operations/deploy/planTypes.ts";
 import { hasCode } from "../operations/deploy/sendSteps.ts";
 import { chainSignsFor, openSigner, type SignerOptions } from "../operations/deploy/signer.ts";
-import { findLocalCluster } from "../target/find.ts";
+import { findContract } from "../target/find.ts";
+import {
+  type ChainOptions,
+  type LocalOptions,
+  rpcOption,
+  withClusterOptions,
+} from "../target/options.ts";
 
-type Parsed = SignerOptions & {
-  /** Absent: the local cluster's contract. */
-  readonly contract?: Address;
-  readonly rpc?: string;
-  readonly dataDir: string;
-  readonly role?: string;
-  readonly remove: boolean;
-  readonly yes: boolean;
-};
+type Parsed = SignerOptions &
+  LocalOptions &
+  ChainOptions & {
+    readonly role?: string;
+    readonly remove: boolean;
+    readonly yes: boolean;
+  };
 
 const callTimeoutMs = 30_000;
 /** Gas limits of whole transactions. */
@@ -45,7 +48,9 @@ export function command(): Command {
     description:
       "Gives a workload a role in a cluster's store, on the chain: it proves by a quote that it is that app and " +
       "runs that code (`admission`). Nodes follow within CHAIN_POLL_MS.",
-    notes: "The role is the store's: `etcdctl role add`, `role grant-permission`.",
+    notes:
+      "The role is the store's: `etcdctl role add`, `role grant-permission`.\n" +
+      "Without --contract it changes the local cluster, whose chain signs for the owner.",
     examples: [
       ["workload 4f0c…/9a31… --role shop", "allows it in the local cluster"],
       ["workload 4f0c…/9a31… --role shop --contract 0x… --account me", "in any other"],
@@ -55,14 +60,8 @@ export function command(): Command {
     .argument("<app-id/compose-hash>", "hex, as `admission` tells them", workload)
     .option("--role <name>", "that it gets")
     .option("--remove", "takes all roles from it", false)
-    .option(
-      "--contract <address>",
-      "the cluster's membership contract (default: the local cluster's, whose chain signs for its owner)",
-      address,
-    )
-    .addOption(new Option("--rpc <url>", "its chain").env("ETH_RPC_URL"))
-    .addOption(dataDirOption("the local cluster's data directory"))
     .option("--yes", "sends without asking first", false);
+  withClusterOptions(unsigned, { url: null, cluster: null, rpc: rpcOption().env("ETH_RPC_URL") });
   return withSigner(unsigned).option("--calldata", "or prints the calls, for a multisig", false);
 }
 
@@ -94,16 +93,19 @@ type Place = {
  * @param isRpcGiven as an option: the environment's does not mean that another cluster than the local one is meant
  * @throws UsageError
  */
-async function placeOf({ contract, rpc, dataDir }: Parsed, isRpcGiven: boolean): Promise<Place> {
-  if (contract !== undefined) {
-    if (rpc === undefined) throw new UsageError("--contract: expected --rpc as well, its chain");
-    return { contract, rpc: patientEndpoint(rpc, callTimeoutMs), isLocal: false };
+async function placeOf(options: Parsed, isRpcGiven: boolean): Promise<Place> {
+  const { dataDir, compose } = options;
+  const isLocal = options.contract === undefined;
+  if (isLocal && isRpcGiven) throw new UsageError("--rpc: expected --contract as well");
+  if (!isLocal && options.rpc === undefined) {
+    throw new UsageError("--contract: expected --rpc as well, its chain");
   }
-  if (isRpcGiven) throw new UsageError("--rpc: expected --contract as well");
   try {
-    const local = await findLocalCluster({ dataDir });
-    const address = (await local.readContract()) as Address;
-    return { contract: address, rpc: local.openChain(callTimeoutMs), isLocal: true };
+    const { rpc, contract } = await findContract(
+      isLocal ? { dataDir, compose } : options,
+      callTimeoutMs,
+    );
+    return { contract: contract as Address, rpc, isLocal };
   } catch (error) {
     throw new UsageError(`expected --contract and --rpc, or a local cluster: ${reasonOf(error)}`);
   }

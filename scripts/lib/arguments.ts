@@ -42,12 +42,6 @@ export function dataDirOption(about: string): Option {
     .argParser(folder);
 }
 
-/** Names a cluster of containers, in place of `dataDirOption`. */
-export function composeOption(): Option {
-  const about = "the project name of a cluster of `docker compose up`";
-  return new Option("--compose <project>", about).conflicts("dataDir");
-}
-
 /** The caller's token, for a cluster with permissions turned on. */
 export function tokenOption(about: string): Option {
   return new Option("--token <token>", about).env("DSTACK_CLUSTER_TOKEN");

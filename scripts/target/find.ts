@@ -1,23 +1,27 @@
 /**
  * Finds the cluster that a command is about. All commands use the same order:
  *
- * 1. what an option names: members, a chain, or a Compose project;
+ * 1. what an option of `options.ts` names: members, a chain, or a Compose project;
  * 2. the cluster that `start` runs on the data directory;
  * 3. the Compose project of this folder, unless the user chose a data directory.
  */
 import type { Endpoint } from "../../node/src/chain/endpoints/rpc.ts";
 import { defaultDataDir } from "../lib/arguments.ts";
 import { UsageError } from "../lib/command.ts";
-import { ChangeError } from "../lib/failure.ts";
+import { ChangeError, reasonOf } from "../lib/failure.ts";
 import { patientEndpoint } from "../lib/patientEndpoint.ts";
 import { complain } from "../lib/terminal.ts";
 import { belongsTo, type ComposeCluster, type LocalCluster } from "./cluster.ts";
 import { orderByHealth } from "./health.ts";
-import { type MemberOptions, namedMembers } from "./options.ts";
+import {
+  type ClusterOptions,
+  type LocalOptions,
+  type MemberOptions,
+  namedMembers,
+} from "./options.ts";
 import { openProcessCluster } from "./processes.ts";
 
-export type ClusterChoice = {
-  readonly dataDir: string;
+export type ClusterChoice = LocalOptions & {
   /** Whether a Compose project may be meant. Default: whether the data directory is the default one. */
   readonly allowsCompose?: boolean;
 };
@@ -56,6 +60,7 @@ export async function findComposeCluster(
   choice: ClusterChoice,
   target?: string,
 ): Promise<ComposeCluster | null> {
+  if (choice.compose !== undefined) return openNamedProject(choice.compose, target);
   const projects = await findComposeProjects(choice, target);
   const matching: ComposeCluster[] = [];
   for (const project of projects) {
@@ -70,12 +75,19 @@ export async function findComposeCluster(
   if (another !== undefined) {
     const names = matching.map(({ project }) => project).join(", ");
     throw new UsageError(
-      `several Compose projects of this folder run: ${names}; choose one with COMPOSE_PROJECT_NAME`,
+      `several Compose projects of this folder run: ${names}; choose one with --compose or COMPOSE_PROJECT_NAME`,
     );
   }
   if (!announced.has(cluster.project)) complain(`Using Compose project ${cluster.project}`);
   announced.add(cluster.project);
   return cluster;
+}
+
+/** Any URL may lead to the project's members, for example through `connect`, so only a contract is compared. */
+export async function openNamedProject(project: string, target?: string): Promise<ComposeCluster> {
+  const cluster = await (await import("./compose.ts")).openComposeCluster(project);
+  if (target?.startsWith("0x") !== true || (await belongsTo(cluster, target))) return cluster;
+  throw new UsageError(`${target} is not the contract of the Compose project ${project}`);
 }
 
 /** The names of the Compose projects that may be meant. Empty if the cluster of `start` is. */
@@ -95,6 +107,13 @@ export async function findMembers(
   return orderByHealth(namedMembers(options) ?? (await findLocalCluster(options)).members);
 }
 
+/** For commands that talk to a single member: the first healthy one, or the first if none is healthy. */
+export async function findMember(options: ClusterChoice & MemberOptions): Promise<string> {
+  const [member] = await findMembers(options);
+  if (member === undefined) throw new ChangeError("the local cluster has no nodes");
+  return member;
+}
+
 /** The chain that `--rpc` names, or else the local cluster's. */
 export async function findChain(
   options: ClusterChoice & MemberOptions & { readonly rpc?: string },
@@ -102,6 +121,42 @@ export async function findChain(
 ): Promise<Endpoint> {
   if (options.rpc !== undefined) return patientEndpoint(options.rpc, timeoutMs);
   return (await findLocalCluster(options)).openChain(timeoutMs);
+}
+
+/**
+ * The membership contract and its chain. What the options leave open is the local cluster's. A node never chooses the
+ * contract, because somebody in between could name another one.
+ *
+ * @throws ChangeError if the local cluster is needed and does not run; UsageError if named members are not its own
+ */
+export async function findContract(
+  options: ClusterOptions,
+  timeoutMs: number,
+): Promise<{ readonly rpc: Endpoint; readonly contract: string }> {
+  const rpc = options.rpc === undefined ? null : patientEndpoint(options.rpc, timeoutMs);
+  if (rpc !== null && options.contract !== undefined) return { rpc, contract: options.contract };
+  const members = namedMembers(options);
+  const local = await findLocalCluster(options).catch((cause: unknown) => {
+    throw members !== undefined && cause instanceof ChangeError ? notLocal(members, cause) : cause;
+  });
+  const contract = options.contract ?? (await local.readContract());
+  if (members !== undefined) await requireMembersOf(contract, members);
+  return { rpc: rpc ?? local.openChain(timeoutMs), contract };
+}
+
+async function requireMembersOf(contract: string, members: readonly string[]): Promise<void> {
+  // Loaded only when it is needed.
+  const { domainAt } = await import("./client.ts");
+  await domainAt(members, contract).catch((cause: unknown) => {
+    throw notLocal(members, cause);
+  });
+}
+
+function notLocal(members: readonly string[], cause: unknown): UsageError {
+  const problem = `${members.join(", ")} is not known as a member of a local cluster`;
+  return new UsageError(`${problem} (${reasonOf(cause)}): expected --rpc and --contract`, {
+    cause,
+  });
 }
 
 function allowsCompose(choice: ClusterChoice): boolean {

@@ -1,24 +1,83 @@
-/** The options that name a cluster's members. A command that takes one of them takes both. */
+/** The options that find a cluster. Every command that talks to a running cluster takes them from here. */
 import { type Command, Option } from "commander";
-import { httpUrl, urls } from "../lib/arguments.ts";
+import { address, dataDirOption, httpUrl, urls } from "../lib/arguments.ts";
+import { UsageError } from "../lib/command.ts";
+
+export type LocalOptions = {
+  readonly dataDir: string;
+  /** The name of a Compose project. */
+  readonly compose?: string | undefined;
+};
 
 export type MemberOptions = {
   readonly cluster?: readonly string[];
   readonly url?: string;
 };
 
-/** @param member what a URL leads to, for the help */
-export function withMemberOptions(command: Command, member = "a member"): Command {
-  return command
-    .option("--url <url>", `the URL of ${member} (default: the local cluster's)`, httpUrl)
-    .addOption(
-      new Option("--cluster <urls>", "or several URLs, separated by commas")
-        .argParser(urls)
-        .conflicts("url"),
-    );
+export type ChainOptions = {
+  readonly rpc?: string;
+  /** The membership contract, in lower case. */
+  readonly contract?: string;
+};
+
+export type ClusterOptions = LocalOptions & MemberOptions & ChainOptions;
+
+/** In the order of the help. */
+const definitions = {
+  url: () =>
+    new Option("--url <url>", "a member's URL (default: the local cluster's)").argParser(httpUrl),
+  cluster: () =>
+    new Option("--cluster <urls>", "several members' URLs, separated by commas")
+      .argParser(urls)
+      .conflicts("url"),
+  rpc: () => rpcOption().argParser(httpUrl),
+  contract: () =>
+    new Option(
+      "--contract <address>",
+      "the cluster's membership contract; any other cluster is refused",
+    ).argParser(address),
+  dataDir: () => dataDirOption("the data directory of a local cluster of `start`"),
+  compose: () =>
+    new Option(
+      "--compose <project>",
+      "the project name of a local cluster of `docker compose up`",
+    ).conflicts("dataDir"),
+} as const;
+
+/** `null` leaves out an option that would have no effect on a command. An Option replaces the usual one. */
+type Exceptions = { readonly [Name in keyof typeof definitions]?: Option | null };
+
+export function withClusterOptions(command: Command, exceptions: Exceptions = {}): Command {
+  for (const [name, define] of Object.entries(definitions)) {
+    const { [name as keyof Exceptions]: option = define() } = exceptions;
+    if (option !== null) command.addOption(option);
+  }
+  return command;
+}
+
+/** For commands that work on the processes or containers of this machine. */
+export function withLocalOptions(command: Command): Command {
+  return withClusterOptions(command, { url: null, cluster: null, rpc: null, contract: null });
+}
+
+/** Without a parser, for commands that accept the option several times, or read it from the environment. */
+export function rpcOption(
+  about = "an RPC endpoint of the cluster's chain (default: the local cluster's)",
+): Option {
+  return new Option("--rpc <url>", about);
 }
 
 /** @returns `undefined` if neither option is given */
 export function namedMembers({ cluster, url }: MemberOptions): readonly string[] | undefined {
   return url === undefined ? cluster : [url];
+}
+
+/** For commands that take `--url` as a positional argument too. @throws UsageError if members are named twice */
+export function withUrlArgument<Options extends MemberOptions>(
+  options: Options,
+  url: string | undefined,
+): Options {
+  if (url === undefined) return options;
+  if (namedMembers(options) === undefined) return { ...options, url };
+  throw new UsageError(`${url} already names the cluster: expected no --url or --cluster with it`);
 }

@@ -1,11 +1,11 @@
 /** Defines and checks the options of `deployment`, and those of `run IMAGE`. */
 import type { Command } from "commander";
-import { address, dataDirOption, httpUrl, tokenOption, wholeNumber } from "../../lib/arguments.ts";
+import { address, tokenOption, wholeNumber } from "../../lib/arguments.ts";
 import { newCommand, UsageError } from "../../lib/command.ts";
 import type { Where } from "../../operations/deployments/open.ts";
 import { type Given, type Port, readPort, withSpec } from "../../operations/deployments/wanted.ts";
 import type { Standards } from "../../operations/verify/options.ts";
-import { withMemberOptions } from "../../target/options.ts";
+import { withClusterOptions } from "../../target/options.ts";
 import { type GivenStandards, standardsOf, withStandards } from "../verify/cli.ts";
 
 type Named = { readonly name: string };
@@ -220,11 +220,7 @@ export function imageCommand(): Command {
 }
 
 function withCluster(command: Command): Command {
-  return withMemberOptions(command)
-    .addOption(tokenOption("for a cluster with permissions on"))
-    .option("--rpc <url>", "the chain (default: the local cluster's)", httpUrl)
-    .option("--contract <address>", "the cluster's membership contract", address)
-    .addOption(dataDirOption("the local cluster's data directory"));
+  return withClusterOptions(command).addOption(tokenOption("for a cluster with permissions on"));
 }
 
 function withTimeout(command: Command): Command {

@@ -20,7 +20,7 @@ import { adviceFor, deploymentOf, untilHealthy } from "../../operations/deployme
 import { type Wanted, wantedOf } from "../../operations/deployments/wanted.ts";
 import { tableOfSteps, withSignerNames } from "../../operations/receipts/report.ts";
 import { readRoster } from "../../operations/receipts/roster.ts";
-import { composedFor, placeOf, trustOf } from "../../operations/verify/place.ts";
+import { composedFor, placeOf, resolveTarget, trustOf } from "../../operations/verify/place.ts";
 import { standardsAt } from "../../operations/verify/verify.ts";
 import { namedMembers } from "../../target/options.ts";
 import { parseDeploymentOptions, parseImageOptions, type Task } from "./cli.ts";
@@ -35,7 +35,18 @@ export async function main(args: readonly string[]): Promise<Result> {
 /** `run IMAGE` */
 export async function deployImage(args: readonly string[]): Promise<Result> {
   const options = parseImageOptions(args);
-  const { image, timeout, url, cluster: urls, token, rpc, contract, dataDir, ...given } = options;
+  const {
+    image,
+    timeout,
+    url,
+    cluster: urls,
+    token,
+    rpc,
+    contract,
+    dataDir,
+    compose,
+    ...given
+  } = options;
   const wanted = await wantedOf(image, given);
   const cluster = await openCluster(options);
   return { exitCode: exitCodes.done, ...(await plainly(deploy(cluster, wanted, timeout))) };
@@ -205,17 +216,18 @@ async function showEvidence(
   where: Where,
   { name, standards }: Extract<Task, { kind: "evidence" }>,
 ): Promise<CommandOutput> {
-  const { rpc, contract, dataDir } = where;
-  const [url] = namedMembers(where) ?? [];
-  const options = {
+  const { rpc, contract, dataDir, compose } = where;
+  const members = namedMembers(where);
+  const options = await resolveTarget({
     ...standards,
     rpc: rpc === undefined ? [] : [rpc],
     dataDir,
+    compose,
     quorum: false,
     verbose: false,
-    ...(url !== undefined && { target: url }),
+    ...(members !== undefined && { cluster: members }),
     ...(contract !== undefined && { contract }),
-  };
+  });
   const composed = await composedFor(options);
   const place = await placeOf(options, composed);
   if (!place.pinned) {

@@ -2,8 +2,9 @@
 
 import { type Command, Option } from "commander";
 import type { Action, FaultOptions } from "../../lab/faults/action.ts";
-import { composeOption, dataDirOption, wholeNumber } from "../../lib/arguments.ts";
+import { wholeNumber } from "../../lib/arguments.ts";
 import { newCommand } from "../../lib/command.ts";
+import { withLocalOptions } from "../../target/options.ts";
 import {
   addChainCommands,
   addLeverCommands,
@@ -64,9 +65,8 @@ export function command(decide: (action: Action) => void = () => undefined): Com
     notes,
     examples,
     ends: ["done", "refused, failed or no reaction in time"],
-  })
-    .addOption(dataDirOption("the data directory of a cluster of `start`"))
-    .addOption(composeOption())
+  });
+  withLocalOptions(fault)
     .addOption(new Option("--no-wait", "do not wait until the cluster has reacted"))
     .addOption(
       new Option("--timeout <seconds>", "how long to wait for that")

@@ -9,9 +9,7 @@ import { tier } from "../../../node/src/services/jobs/tiers.ts";
 import {
   address,
   cores,
-  dataDirOption,
   folder,
-  httpUrl,
   percent,
   tokenOption,
   variable,
@@ -22,7 +20,7 @@ import { newCommand } from "../../lib/command.ts";
 import type { Where } from "../../operations/jobs/open.ts";
 import type { Wanted, Work } from "../../operations/jobs/post.ts";
 import type { Scheduled, Series } from "../../operations/jobs/schedule.ts";
-import { withMemberOptions } from "../../target/options.ts";
+import { withClusterOptions } from "../../target/options.ts";
 
 export type Task =
   | { readonly kind: "post"; readonly wanted: Wanted }
@@ -111,11 +109,9 @@ export function withMarket(command: Command): Command {
 
 /** The options for a cluster. @see Place */
 export function withCluster(command: Command): Command {
-  return withMemberOptions(command)
-    .option("--rpc <url>", "the chain (default: the local cluster's)", httpUrl)
-    .option("--contract <address>", "speaks to no other cluster", address)
-    .addOption(tokenOption("as `login` prints it, for a cluster with permissions on"))
-    .addOption(dataDirOption("the local cluster's data directory"));
+  return withClusterOptions(command).addOption(
+    tokenOption("as `login` prints it, for a cluster with permissions on"),
+  );
 }
 
 /** The commands with which a creator looks at a job and judges it. */

@@ -1,18 +1,16 @@
 /** Defines and checks the options of `receipt`. */
 import type { Command } from "commander";
-import { address, dataDirOption, httpUrl } from "../../lib/arguments.ts";
 import { newCommand } from "../../lib/command.ts";
+import { type ChainOptions, type LocalOptions, withClusterOptions } from "../../target/options.ts";
 
-export type ReceiptOptions = {
-  /** `-` reads the standard input. */
-  readonly file: string;
-  readonly roster?: string;
-  readonly saveRoster?: string;
-  readonly rpc?: string;
-  readonly contract?: string;
-  readonly dataDir: string;
-  readonly onChain: boolean;
-};
+export type ReceiptOptions = LocalOptions &
+  ChainOptions & {
+    /** `-` reads the standard input. */
+    readonly file: string;
+    readonly roster?: string;
+    readonly saveRoster?: string;
+    readonly onChain: boolean;
+  };
 
 /** @throws UsageError; HelpWanted for `--help` */
 export function parseReceiptOptions(args: readonly string[]): ReceiptOptions {
@@ -25,7 +23,7 @@ export function parseReceiptOptions(args: readonly string[]): ReceiptOptions {
 }
 
 export function command(): Command {
-  return newCommand({
+  const receipt = newCommand({
     name: "receipt",
     description: "Checks a receipt or a proof against the contract's members; relies on no node.",
     examples: [
@@ -34,17 +32,12 @@ export function command(): Command {
       ["receipt receipt.json --roster roster.json", "offline, by a roster that was saved"],
     ],
     ends: ["it holds", "it does not, or the chain cannot say"],
-  })
+  });
+  // It asks no member.
+  return withClusterOptions(receipt, { url: null, cluster: null })
     .argument("<file>", "what GET /receipts/{index} or GET /proof answered; - for standard input")
     .option("--roster <file>", "a roster saved before: fully offline")
     .option("--save-roster <file>", "writes the roster that was read from the chain")
-    .option("--rpc <url>", "the chain (default: the local cluster's)", httpUrl)
-    .option(
-      "--contract <address>",
-      "the membership contract (default: the local cluster's)",
-      address,
-    )
-    .addOption(dataDirOption("the local cluster's data directory"))
     .option("--on-chain", "asks the contract about the certificate as well", false);
 }
 

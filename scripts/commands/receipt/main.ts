@@ -1,9 +1,10 @@
 /** Checks a receipt: reads it and the roster, takes the steps, prints what came of them. */
 
+import { existsSync } from "node:fs";
 import { buffer } from "node:stream/consumers";
 import { textOf } from "../../../node/src/textFile.ts";
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
-import { reasonOf } from "../../lib/failure.ts";
+import { ChangeError, reasonOf } from "../../lib/failure.ts";
 import { readGivenText } from "../../lib/givenFile.ts";
 import { type NamesByWallet, readMemberNames } from "../../lib/memberNames.ts";
 import { withStep } from "../../operations/receipts/certificate.ts";
@@ -18,9 +19,8 @@ import {
 } from "../../operations/receipts/roster.ts";
 import { verifyReceipt } from "../../operations/receipts/verify.ts";
 import { openContract } from "../../operations/verify/contract.ts";
-import { findChain, findComposeCluster } from "../../target/find.ts";
+import { findChain, findContract } from "../../target/find.ts";
 import { layoutOf } from "../../target/layout.ts";
-import { readRecord } from "../../target/record.ts";
 import { parseReceiptOptions, type ReceiptOptions } from "./cli.ts";
 
 const callTimeoutMs = 10_000;
@@ -60,18 +60,14 @@ async function readReceipt(file: string): Promise<string> {
 
 async function rosterFor(options: ReceiptOptions): Promise<SavedRoster> {
   if (options.roster !== undefined) return usable(loadRoster(options.roster));
-  const contract = options.contract ?? (await localContract(options));
-  return readRoster(await findChain(options, callTimeoutMs), contract);
-}
-
-/** @throws UsageError if no cluster was ever started there */
-async function localContract({ dataDir }: ReceiptOptions): Promise<string> {
-  const compose = await findComposeCluster({ dataDir });
-  if (compose !== null) return compose.readContract();
-  const deployment = readRecord(layoutOf(dataDir).record)?.deployment;
-  if (deployment != null) return deployment.contract;
-  const instead = "expected --roster FILE, or --rpc URL and --contract ADDRESS";
-  throw new UsageError(`there is no local cluster in ${dataDir}: ${instead}`);
+  const { rpc, contract } = await findContract(options, callTimeoutMs).catch((cause: unknown) => {
+    const { dataDir, compose } = options;
+    const wasStarted = compose !== undefined || existsSync(layoutOf(dataDir).record);
+    if (wasStarted || !(cause instanceof ChangeError)) throw cause;
+    const instead = "expected --roster FILE, or --rpc URL and --contract ADDRESS";
+    throw new UsageError(`there is no local cluster in ${dataDir}: ${instead}`, { cause });
+  });
+  return readRoster(rpc, contract);
 }
 
 async function usable<T>(reading: Promise<T>): Promise<T> {

@@ -1,9 +1,9 @@
 /** Defines and checks the options of `store`. */
 import { type Command, InvalidArgumentError, Option } from "commander";
-import { dataDirOption, tokenOption } from "../../lib/arguments.ts";
+import { tokenOption } from "../../lib/arguments.ts";
 import { newCommand } from "../../lib/command.ts";
 import type { Others } from "../../operations/store/restore.ts";
-import { type MemberOptions, withMemberOptions } from "../../target/options.ts";
+import { type LocalOptions, type MemberOptions, withClusterOptions } from "../../target/options.ts";
 
 export type Task =
   | {
@@ -23,16 +23,16 @@ export type Task =
       readonly acceptLoss: boolean;
     };
 
-export type StoreOptions = MemberOptions & {
-  readonly task: Task;
-  readonly user?: string;
-  readonly token?: string;
-  readonly pin?: string;
-  readonly cacert?: string;
-  readonly cert?: string;
-  readonly key?: string;
-  readonly dataDir: string;
-};
+export type StoreOptions = LocalOptions &
+  MemberOptions & {
+    readonly task: Task;
+    readonly user?: string;
+    readonly token?: string;
+    readonly pin?: string;
+    readonly cacert?: string;
+    readonly cert?: string;
+    readonly key?: string;
+  };
 
 const notes = `
 The file holds all values unencrypted, each key on a line of its own as JSON; only you may read it. To keep it,
@@ -79,14 +79,14 @@ export function command(decide: (task: Task) => void = () => undefined): Command
     ],
     ends: ["all of it is done", "it failed, and says how far it came"],
   });
-  withMemberOptions(store, "a node or an etcd")
+  // The server may be any etcd, which has no chain.
+  withClusterOptions(store, { rpc: null, contract: null })
     .option("--user <name>", "the user to sign in as")
     .addOption(tokenOption("a login token, in place of --user").conflicts("user"))
     .option("--pin <key>", "sha256//…, the node's TLS key, as `verify` prints it", pin)
     .option("--cacert <file>", "the authority that signed an https URL's certificate")
     .option("--cert <file>", "a client certificate, if the server requires one")
-    .option("--key <file>", "the certificate's private key")
-    .addOption(dataDirOption("the local cluster's data directory"));
+    .option("--key <file>", "the certificate's private key");
   store
     .command("save")
     .description("write all keys of one revision to a file")

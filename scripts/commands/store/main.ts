@@ -12,7 +12,7 @@ import { readKeys } from "../../operations/store/save.ts";
 import { createSelection, type Selection } from "../../operations/store/selection.ts";
 import { judge } from "../../operations/verify/verifyTarget.ts";
 import { findMembers } from "../../target/find.ts";
-import { namedMembers } from "../../target/options.ts";
+import { type LocalOptions, namedMembers } from "../../target/options.ts";
 import { parseVerifyOptions } from "../verify/cli.ts";
 import { parseStoreOptions, type StoreOptions, type Task } from "./cli.ts";
 
@@ -157,17 +157,17 @@ function describeRestored({ put, there, kept }: Restored, { counts }: Selection)
 }
 
 async function accessOf(options: Omit<StoreOptions, "task">): Promise<Access> {
-  const { url: _url, cluster: _cluster, user, dataDir, ...rest } = options;
+  const { url: _url, cluster: _cluster, user, dataDir, compose, ...rest } = options;
   const { ETCDCTL_PASSWORD: password } = process.env;
   if (user !== undefined && password === undefined) {
     throw new UsageError(`--user ${user}: expected the password in ETCDCTL_PASSWORD`);
   }
   const urls = await findMembers(options);
-  const isLocal = namedMembers(options) === undefined;
+  const needsPins = namedMembers(options) === undefined && rest.pin === undefined;
   const [first, ...others] =
-    isLocal && urls.some((url) => url.startsWith("https:"))
-      ? await findVerified(urls, dataDir)
-      : urls.map((url) => ({ url, pin: isLocal ? null : (rest.pin ?? null) }));
+    needsPins && urls.some((url) => url.startsWith("https:"))
+      ? await findVerified(urls, { dataDir, compose })
+      : urls.map((url) => ({ url, pin: rest.pin ?? null }));
   if (first === undefined) {
     throw new Error(`no member passes \`dstack-cluster verify --root dev\`: ${urls.join(", ")}`);
   }
@@ -180,8 +180,11 @@ async function accessOf(options: Omit<StoreOptions, "task">): Promise<Access> {
 }
 
 /** The local cluster's members that pass `verify`, with their TLS keys. A node has another key after each start. */
-async function findVerified(urls: readonly string[], dataDir: string): Promise<readonly Member[]> {
-  const { verdict } = await judge(parseVerifyOptions(["--root", "dev", "--data-dir", dataDir]));
+async function findVerified(
+  urls: readonly string[],
+  local: LocalOptions,
+): Promise<readonly Member[]> {
+  const { verdict } = await judge({ ...parseVerifyOptions(["--root", "dev"]), ...local });
   return urls.flatMap((url) => {
     const member = verdict.members.find(({ endpoint, pin }) => endpoint === url && pin !== null);
     return member === undefined ? [] : [{ url, pin: member.pin }];

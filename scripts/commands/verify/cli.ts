@@ -1,11 +1,17 @@
 /** Defines and checks the options of `verify`. */
 import { type Command, InvalidArgumentError } from "commander";
 import { type TcbStatus, tcbStatuses } from "../../../node/src/runtime/attestation.ts";
-import { address, dataDirOption, httpUrl, isHttpUrl } from "../../lib/arguments.ts";
+import { httpUrl, isHttpUrl } from "../../lib/arguments.ts";
 import { newCommand } from "../../lib/command.ts";
 import type { Standards, VerifyOptions } from "../../operations/verify/options.ts";
+import {
+  type MemberOptions,
+  rpcOption,
+  withClusterOptions,
+  withUrlArgument,
+} from "../../target/options.ts";
 
-type Parsed = Omit<VerifyOptions, "target" | "maxAgeMs" | "timeoutMs"> & Times;
+type Parsed = Omit<VerifyOptions, "target" | "maxAgeMs" | "timeoutMs"> & Times & MemberOptions;
 
 const defaults = { maxAgeSeconds: 600, timeoutSeconds: 10 };
 
@@ -15,8 +21,9 @@ export function parseVerifyOptions(args: readonly string[]): VerifyOptions {
 
 /** For a command that got its options from `withVerifyOptions`, and has parsed them. */
 export function verifyOptionsOf(verify: Command): VerifyOptions {
-  const rest = standardsOf(verify.opts<Parsed>());
-  const target = targetOf(verify, verify.args[0]);
+  const argument = targetOf(verify, verify.args[0]);
+  // The argument is the alias of --url or of --contract, so it excludes --url and --cluster either way.
+  const { url: target, ...rest } = withUrlArgument(standardsOf(verify.opts<Parsed>()), argument);
   if (target?.startsWith("0x") === true && rest.contract !== undefined) {
     verify.error("error: --contract pins the contract of a node's URL: expected a URL before it");
   }
@@ -50,20 +57,14 @@ export function command(): Command {
 
 /** The options that choose a cluster, and say what is accepted of it. */
 export function withVerifyOptions(command: Command): Command {
-  const placed = command
-    .argument("[target]", "a node's URL or the contract's address (default: the local cluster)")
-    .option(
-      "--rpc <url>",
-      "an RPC endpoint of the chain; if repeated, all must agree",
-      httpUrls,
-      [],
-    )
-    .option(
-      "--contract <address>",
-      "the contract that the node must belong to; without it a node's URL never passes",
-      address,
-    );
-  return withStandards(placed).addOption(dataDirOption("the local cluster's data directory"));
+  const rpc = rpcOption("an RPC endpoint of the chain; if repeated, all must agree")
+    .argParser(httpUrls)
+    .default([], "the local cluster's");
+  command.argument(
+    "[target]",
+    "the same as --url or --contract. A node's URL passes only with a contract",
+  );
+  return withStandards(withClusterOptions(command, { rpc }));
 }
 
 /** The options that say which quotes of a cluster are accepted. @see Standards */

@@ -1,27 +1,15 @@
 /** The options of `work`. */
 import { availableParallelism, totalmem } from "node:os";
 import { type Command, InvalidArgumentError, Option } from "commander";
-import {
-  address,
-  cores,
-  dataDirOption,
-  httpUrl,
-  percent,
-  tokenOption,
-  wei,
-  wholeNumber,
-} from "../../lib/arguments.ts";
+import { cores, percent, tokenOption, wei, wholeNumber } from "../../lib/arguments.ts";
 import { newCommand } from "../../lib/command.ts";
 import type { Policy } from "../../operations/worker/device/policy.ts";
-import { type MemberOptions, withMemberOptions } from "../../target/options.ts";
+import { type ClusterOptions, withClusterOptions } from "../../target/options.ts";
 
-export type Parsed = MemberOptions & {
-  readonly rpc?: string;
-  readonly dataDir: string;
+export type Parsed = ClusterOptions & {
   readonly key: string;
   readonly agent?: string;
   readonly walletSecret?: string;
-  readonly contract?: string;
   readonly token?: string;
   readonly docker: boolean;
   readonly wasm: boolean;
@@ -72,17 +60,10 @@ function withoutPolicy(): Command {
     ],
     ends: ["it has done what it was to do", "it could not begin"],
   });
-  return withMemberOptions(work)
-    .option(
-      "--rpc <url>",
-      "the cluster's chain, to be paid there (default: the local cluster's)",
-      httpUrl,
-    )
-    .addOption(dataDirOption("the local cluster's data directory"))
+  return withClusterOptions(work)
     .option("--key <file>", "its private key, made if there is none", "worker.key")
     .option("--agent <endpoint>", "works as the member whose guest agent this is, by its wallet")
     .option("--wallet-secret <file>", "of that member, where it has WALLET_SECRET")
-    .option("--contract <address>", "works for no other cluster", address)
     .addOption(tokenOption("as `login` prints it, for a cluster with permissions on"))
     .option("--docker", "runs containers", false)
     .option("--wasm", "runs modules of WebAssembly", false)

@@ -6,8 +6,9 @@ import { existsSync } from "node:fs";
 import { type Config, readConfig } from "../../../node/src/config/config.ts";
 import { UsageError } from "../../lib/command.ts";
 import type { ComposeCluster } from "../../target/cluster.ts";
-import { findComposeCluster } from "../../target/find.ts";
+import { findComposeCluster, openNamedProject } from "../../target/find.ts";
 import { type Layout, layoutOf } from "../../target/layout.ts";
+import type { LocalOptions } from "../../target/options.ts";
 import { type Deployment, readDeployment } from "../deploy/deployment.ts";
 import { readEnvironment } from "../deploy/files.ts";
 
@@ -24,11 +25,17 @@ type Environment = Readonly<Record<string, string | undefined>>;
 
 /** @throws UsageError if nothing says which cluster to check, or a node would refuse it */
 export async function findTarget(
-  { dir: folder, dataDir, named }: Pick<DoctorOptions, "dir" | "dataDir" | "named">,
+  {
+    dir: folder,
+    dataDir,
+    compose: project,
+    named,
+  }: Pick<DoctorOptions, "dir" | "named" | keyof LocalOptions>,
   environment: Environment,
 ): Promise<Target> {
   const local = layoutOf(dataDir);
   if (named === "dataDir") return { local };
+  if (project !== undefined) return { compose: await openNamedProject(project) };
   const { CONTRACT_ADDRESS } = environment;
   if (CONTRACT_ADDRESS !== undefined) {
     return { config: configOf(environment, "the environment"), deployment: null };
@@ -62,11 +69,10 @@ function configOf(environment: Environment, place: string): Config {
   throw new UsageError([`${place} cannot be used`, ...read.problems].join("\nerror: "));
 }
 
-export type DoctorOptions = {
+export type DoctorOptions = LocalOptions & {
   readonly dir: string;
-  readonly dataDir: string;
   /** The option that says which cluster is meant; null: none does. */
-  readonly named: "dir" | "dataDir" | null;
+  readonly named: "dir" | "dataDir" | "compose" | null;
   /** Whether to wait until changes on the chain are final. */
   readonly wait: boolean;
   /** Seconds. */

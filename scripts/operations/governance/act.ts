@@ -4,7 +4,7 @@ import { developer } from "../../contracts/deploymentBook.ts";
 import { findDevelopmentGovernance, readGovernanceAddresses } from "../../contracts/governance.ts";
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
 import { viemAt } from "../../lib/viem.ts";
-import { findChain, findLocalCluster } from "../../target/find.ts";
+import { findChain, findContract } from "../../target/find.ts";
 import { confirmAndSend } from "../deploy/confirmAndSend.ts";
 import type { Step } from "../deploy/planTypes.ts";
 import { openSigner, type Signer, type SignerOptions } from "../deploy/signer.ts";
@@ -75,9 +75,8 @@ export async function placeOf(where: Place, governance: string | undefined) {
     return { rpc: await findChain(where, callMsMax), address: governance };
   if (where.rpc !== undefined)
     throw new UsageError("expected --governance beside --rpc: whose votes");
-  const local = await findLocalCluster(where);
-  const rpc = local.openChain(callMsMax);
-  return { rpc, address: await findDevelopmentGovernance(rpc, await local.readContract()) };
+  const { rpc, contract } = await findContract(where, callMsMax);
+  return { rpc, address: await findDevelopmentGovernance(rpc, contract) };
 }
 
 /** Takes the account that has all tokens, if no other is named. */

@@ -9,13 +9,14 @@ type GovernanceOption = Partial<SignerOptions> & { readonly governance?: string 
 
 /** @returns the options after a command's own arguments; a key in the endpoint's URL is left out */
 export function optionsText(
-  { rpc, dataDir }: Pick<Place, "rpc" | "dataDir">,
+  { rpc, dataDir, compose }: Pick<Place, "rpc" | "dataDir" | "compose">,
   whose: GovernanceOption,
 ): string {
   const { governance, account, keystore, ledger, trezor, unlocked } = whose;
   const isLocal = rpc === undefined;
   const values = {
     "data-dir": isLocal && dataDir !== defaultDataDir ? dataDir : undefined,
+    compose: isLocal ? compose : undefined,
     rpc: isLocal ? undefined : withoutSecrets(rpc, new URL(rpc)),
     governance: isLocal ? undefined : governance,
     account,

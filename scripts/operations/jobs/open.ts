@@ -6,18 +6,13 @@ import { readVersion } from "../../contracts/version.ts";
 import { keyIn } from "../../lib/key.ts";
 import { say } from "../../lib/terminal.ts";
 import { findChain, findMembers } from "../../target/find.ts";
-import type { MemberOptions } from "../../target/options.ts";
+import type { ClusterOptions } from "../../target/options.ts";
 import { contentOf } from "../worker/content.ts";
 import { type Market, openMarket } from "../worker/market.ts";
 import { accountOf, endow } from "./account.ts";
 
 /** Without any of these, the local cluster is meant. */
-export type Place = MemberOptions & {
-  readonly rpc?: string;
-  readonly contract?: string;
-  readonly token?: string;
-  readonly dataDir: string;
-};
+export type Place = ClusterOptions & { readonly token?: string };
 export type Where = Place & { readonly key: string };
 
 const callMsMax = 30_000;

@@ -1,14 +1,17 @@
 /** What to verify, and against which policy. */
 import type { TcbStatus } from "../../../node/src/runtime/attestation.ts";
+import type { LocalOptions } from "../../target/options.ts";
 
 /** The options that `withStandards` defines. */
 export type Standards = Omit<
   VerifyOptions,
-  "target" | "rpc" | "contract" | "quorum" | "verbose" | "dataDir"
+  "target" | "rpc" | "contract" | "quorum" | "verbose" | "cluster" | keyof LocalOptions
 >;
-export type VerifyOptions = {
+export type VerifyOptions = LocalOptions & {
   /** A node's URL, or the contract's address in lower case; absent: the local cluster's. */
   readonly target?: string;
+  /** In place of `target`: the URLs of several nodes, of which a healthy one is asked. */
+  readonly cluster?: readonly string[];
   readonly rpc: readonly string[];
   readonly contract?: string;
   /** A file, or `dev`; absent: Intel's root. */
@@ -23,5 +26,4 @@ export type VerifyOptions = {
   readonly timeoutMs: number;
   readonly quorum: boolean;
   readonly verbose: boolean;
-  readonly dataDir: string;
 };

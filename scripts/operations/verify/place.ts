@@ -9,7 +9,7 @@ import { defaultDataDir } from "../../lib/arguments.ts";
 import { UsageError } from "../../lib/command.ts";
 import { reasonOf } from "../../lib/failure.ts";
 import { nodeName, rpcUrlOf } from "../../target/addresses.ts";
-import { findComposeCluster } from "../../target/find.ts";
+import { findComposeCluster, findMember } from "../../target/find.ts";
 import { attestationRoot, layoutOf } from "../../target/layout.ts";
 import { host, nodePortsOf } from "../../target/ports.ts";
 import { type ClusterRecord, readRecord } from "../../target/record.ts";
@@ -42,13 +42,20 @@ type Composed = {
   readonly root: Buffer;
 };
 
+/** Sets `target` from the options that stand for it: `--cluster`, or `--contract` without a node's URL. */
+export async function resolveTarget(options: VerifyOptions): Promise<VerifyOptions> {
+  const isListed = options.cluster !== undefined;
+  const target = options.target ?? (isListed ? await findMember(options) : options.contract);
+  return target === undefined ? options : { ...options, target };
+}
+
 /** @returns `null` unless the options mean a cluster of `docker compose up` */
 export async function composedFor(options: VerifyOptions): Promise<Composed | null> {
-  const { rpc, root, dataDir, target, timeoutMs } = options;
-  if (rpc.length > 0 && root !== "dev") return null;
+  const { rpc, root, dataDir, compose, target, timeoutMs } = options;
+  if (compose === undefined && rpc.length > 0 && root !== "dev") return null;
   // A check changes nothing, so a data directory without a cluster does not rule out Compose.
   const allowsCompose = dataDir === defaultDataDir || readRecord(layoutOf(dataDir).record) === null;
-  const cluster = await findComposeCluster({ dataDir, allowsCompose }, target);
+  const cluster = await findComposeCluster({ dataDir, compose, allowsCompose }, target);
   if (cluster === null) return null;
   const [contract, pem] = await Promise.all([cluster.readContract(), cluster.readRoot()]);
   return { endpoint: cluster.openChain(timeoutMs), contract, root: pem };
@@ -150,7 +157,7 @@ function developmentRoot(dataDir: string): string {
   const record = readRecord(layoutOf(dataDir).record);
   if (record !== null) return attestationRoot(record.socketDir);
   throw new UsageError(
-    `--root dev is a local cluster's, and there is none in ${dataDir}: name its --data-dir, or its COMPOSE_PROJECT_NAME`,
+    `--root dev is a local cluster's, and there is none in ${dataDir}: name its --data-dir, or its project with --compose or COMPOSE_PROJECT_NAME`,
   );
 }
 

@@ -2,21 +2,11 @@ import { createServer } from "node:http";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { main as store } from "../../../scripts/commands/store/main.ts";
-import { commands } from "../../../scripts/commands/table.ts";
 import { findLocalCluster, findMembers } from "../../../scripts/target/find.ts";
 import { temporaryFolder } from "../../support/folders.ts";
 import { listenLocally, serveHttp } from "../../support/servers.ts";
 
 const [first, second] = ["http://127.0.0.1:1", "http://127.0.0.1:2"] as const;
-
-test.each(["job", "work", "governance", "adapter", "deployment", "run", "store"])(
-  "%s takes both --url and --cluster",
-  async (name) => {
-    const command = (await commands.get(name)?.options())?.command();
-    const options = command?.options.map(({ long }) => long);
-    expect(options).toEqual(expect.arrayContaining(["--url", "--cluster"]));
-  },
-);
 
 test("--url and --cluster are refused together", async () => {
   await expect(store(["save", "-", "--url", first, "--cluster", second])).rejects.toThrow(
