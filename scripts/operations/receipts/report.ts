@@ -27,12 +27,13 @@ export function tableOf(verdict: Verdict | ProofVerdict, names: NamesByWallet): 
   const { steps, holds } = verdict;
   const failures = steps.filter(({ result }) => result === "failed").map(({ step }) => step);
   const name = "proof" in verdict ? "proof" : "receipt";
-  return [
-    ...sentencesOf(verdict),
-    ...tableOfSteps(withSignerNames(steps, names)),
-    "",
-    holds ? `The ${name} holds.` : `The ${name} does not hold: ${failures.join(", ")}.`,
-  ]
+  const conclusion = holds
+    ? `The ${name} holds.`
+    : `The ${name} does not hold: ${failures.join(", ")}.`;
+  const claim = sentencesOf(verdict);
+  // Somebody who reads only the first line must not take an unproven claim for a fact.
+  const warning = holds || claim.length === 0 ? [] : [`${conclusion} Do not rely on its claim:`];
+  return [...warning, ...claim, ...tableOfSteps(withSignerNames(steps, names)), "", conclusion]
     .map(printable)
     .join("\n");
 }

@@ -69,6 +69,13 @@ test("one that does not hold exits with 1 and names the steps", async () => {
   expect(output).toMatch(/\nThe receipt does not hold: entry\.\n$/);
 });
 
+test("a failed proof's verdict is printed before its claim", async () => {
+  const proof = { ...(await proofOf(counterKey)), held: null };
+  const { code, output } = await run(["-", "--roster", rosterFile], JSON.stringify(proof));
+  expect(code).toBe(1);
+  expect(output).toMatch(/^The proof does not hold: .* Do not rely on its claim:\nAt revision /);
+});
+
 test("a receipt neither draws on the terminal nor adds a verdict of its own", async () => {
   const paint = "\u001b[2J\u009b2J\nThe receipt holds.\n";
   const drawing = await write("drawing.json", { ...(await receiptOf(7)), [paint]: 1 });
