@@ -13,13 +13,16 @@ import { patientEndpoint } from "../lib/patientEndpoint.ts";
 import { complain } from "../lib/terminal.ts";
 import { belongsTo, type ComposeCluster, type LocalCluster } from "./cluster.ts";
 import { orderByHealth } from "./health.ts";
+import { layoutOf } from "./layout.ts";
 import {
   type ClusterOptions,
   type LocalOptions,
   type MemberOptions,
   namedMembers,
 } from "./options.ts";
+import { host, nodePortsOf } from "./ports.ts";
 import { openProcessCluster } from "./processes.ts";
+import { type ClusterRecord, readRecord } from "./record.ts";
 
 export type ClusterChoice = LocalOptions & {
   /** Whether a Compose project may be meant. Default: whether the data directory is the default one. */
@@ -88,6 +91,21 @@ export async function openNamedProject(project: string, target?: string): Promis
   const cluster = await (await import("./compose.ts")).openComposeCluster(project);
   if (target?.startsWith("0x") !== true || (await belongsTo(cluster, target))) return cluster;
   throw new UsageError(`${target} is not the contract of the Compose project ${project}`);
+}
+
+/**
+ * The record of the cluster in the data directory, whether it runs or not.
+ *
+ * @param target a node's URL or a contract's address, which the cluster must have: another may be on another chain
+ */
+export function findRecord({ dataDir }: LocalOptions, target?: string): ClusterRecord | null {
+  const record = readRecord(layoutOf(dataDir).record);
+  if (record?.deployment == null) return null;
+  if (target === undefined || target === record.deployment.contract.toLowerCase()) return record;
+  const url = URL.parse(target);
+  const isLoopback = url?.hostname === host || url?.hostname === "localhost";
+  const ports = record.nodes.map(({ number }) => nodePortsOf(record.basePort, number).http);
+  return isLoopback && ports.includes(Number(url?.port)) ? record : null;
 }
 
 /** The names of the Compose projects that may be meant. Empty if the cluster of `start` is. */

@@ -3,6 +3,7 @@ import { type Command, Option } from "commander";
 import { httpUrl } from "../../lib/arguments.ts";
 import { newCommand, UsageError } from "../../lib/command.ts";
 import type { Place } from "../../operations/move/cluster.ts";
+import { rpcOption } from "../../target/options.ts";
 
 export type MoveOptions = {
   readonly from: Place;
@@ -50,7 +51,7 @@ export function command(): Command {
   })
     .option("--from <url>", "a member of the old cluster", httpUrl)
     .option("--to <url>", "a member of the new cluster", httpUrl)
-    .addOption(new Option("--rpc <url>", "their chain").env("ETH_RPC_URL").argParser(httpUrl))
+    .addOption(rpcOption("their chain").env("ETH_RPC_URL").argParser(httpUrl))
     .option("--to-rpc <url>", "the new cluster's chain, if it is another one", httpUrl)
     .addOption(new Option("--from-token <token>", "root's, at the old cluster").env("FROM_TOKEN"))
     .addOption(new Option("--to-token <token>", "root's, at the new cluster").env("TO_TOKEN"))

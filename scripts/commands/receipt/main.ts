@@ -1,6 +1,5 @@
 /** Checks a receipt: reads it and the roster, takes the steps, prints what came of them. */
 
-import { existsSync } from "node:fs";
 import { buffer } from "node:stream/consumers";
 import { textOf } from "../../../node/src/textFile.ts";
 import { exitCodes, type Result, UsageError } from "../../lib/command.ts";
@@ -19,8 +18,7 @@ import {
 } from "../../operations/receipts/roster.ts";
 import { verifyReceipt } from "../../operations/receipts/verify.ts";
 import { openContract } from "../../operations/verify/contract.ts";
-import { findChain, findContract } from "../../target/find.ts";
-import { layoutOf } from "../../target/layout.ts";
+import { findChain, findContract, findRecord } from "../../target/find.ts";
 import { parseReceiptOptions, type ReceiptOptions } from "./cli.ts";
 
 const callTimeoutMs = 10_000;
@@ -62,7 +60,7 @@ async function rosterFor(options: ReceiptOptions): Promise<SavedRoster> {
   if (options.roster !== undefined) return usable(loadRoster(options.roster));
   const { rpc, contract } = await findContract(options, callTimeoutMs).catch((cause: unknown) => {
     const { dataDir, compose } = options;
-    const wasStarted = compose !== undefined || existsSync(layoutOf(dataDir).record);
+    const wasStarted = compose !== undefined || findRecord(options) !== null;
     if (wasStarted || !(cause instanceof ChangeError)) throw cause;
     const instead = "expected --roster FILE, or --rpc URL and --contract ADDRESS";
     throw new UsageError(`there is no local cluster in ${dataDir}: ${instead}`, { cause });

@@ -9,9 +9,8 @@ import { defaultDataDir } from "../../lib/arguments.ts";
 import { UsageError } from "../../lib/command.ts";
 import { reasonOf } from "../../lib/failure.ts";
 import { nodeName, rpcUrlOf } from "../../target/addresses.ts";
-import { findComposeCluster, findMember } from "../../target/find.ts";
+import { findComposeCluster, findMember, findRecord } from "../../target/find.ts";
 import { attestationRoot, layoutOf } from "../../target/layout.ts";
-import { host, nodePortsOf } from "../../target/ports.ts";
 import { type ClusterRecord, readRecord } from "../../target/record.ts";
 import { recordOfRunning } from "../../target/runningCluster.ts";
 import { lineTo, statusSchema } from "./node.ts";
@@ -82,7 +81,7 @@ export async function placeOf(options: VerifyOptions, composed: Composed | null)
     };
   }
   const given = nodeUrl === null ? target : options.contract;
-  const local = rpc.length > 0 && given !== undefined ? null : localCluster(options);
+  const local = rpc.length > 0 && given !== undefined ? null : findRecord(options, target);
   const rpcUrls = rpc.length > 0 || local === null ? rpc : [runningChain(options)];
   if (rpcUrls.length === 0) throw new UsageError(missingChain(options));
   const endpoints = rpcUrls.map((url, at) => rpcEndpoint(url, at, timeoutMs));
@@ -140,17 +139,6 @@ function missingChain({ target, dataDir }: VerifyOptions): string {
     return `expected --rpc URL, the chain of ${target}: no local cluster in ${dataDir} has it`;
   }
   return `there is no local cluster in ${dataDir}: expected a node's URL or a contract's address`;
-}
-
-/** Only for a target that belongs to it: another cluster may be on another chain. */
-function localCluster({ target, dataDir }: VerifyOptions): ClusterRecord | null {
-  const record = readRecord(layoutOf(dataDir).record);
-  if (record?.deployment == null) return null;
-  if (target === undefined || target === record.deployment.contract.toLowerCase()) return record;
-  const url = URL.parse(target);
-  const isLoopback = url?.hostname === host || url?.hostname === "localhost";
-  const ports = record.nodes.map(({ number }) => nodePortsOf(record.basePort, number).http);
-  return isLoopback && ports.includes(Number(url?.port)) ? record : null;
 }
 
 function developmentRoot(dataDir: string): string {
